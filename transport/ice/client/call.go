@@ -141,16 +141,18 @@ func (c *call) abandon(conn *conn) {
 
 const probeGrace = 2 * time.Second
 
-// Probe reports whether any endpoint of proxy (in encoding 1.1) responds within the connect timeout plus two seconds. A
-// datagram proxy always counts as reachable, and so does a process that is working on a batch from this client.
+// Probe reports whether anything has come from an endpoint of proxy (in encoding 1.1) within the send timeout, or comes
+// within the connect timeout plus two seconds. A datagram proxy always counts as reachable.
 func (c *Client) Probe(ctx context.Context, proxy []byte) bool {
-	ctx, cancel := context.WithTimeout(ctx, c.config.ConnectTimeout+probeGrace)
-	defer cancel()
-	if c.isBusyWithBatch(ctx, proxy) {
+	addresses := c.knownAddresses(proxy)
+	if c.aliveWithin(addresses, c.config.SendTimeout) {
 		return true
 	}
+	for _, conn := range c.connectionsTo(addresses) {
+		conn.startProbe() // the ping may wait behind events
+	}
 	_, err := c.objectExists(ctx, proxy)
-	return err == nil
+	return err == nil || c.aliveWithin(addresses, c.config.SendTimeout)
 }
 
 var errNoObject = errors.New("the object does not exist")

@@ -1,9 +1,9 @@
 // Package client is the outgoing side of the Ice protocol: it delivers events to subscribers, forwards them over links,
 // and makes twoway calls. Start with [Client], which is a [delivery.Opener].
 //
-// A Client keeps one connection per endpoint, shared by all senders, and another for oneway events (see oneway.go). Each
-// connection has a reader for replies, and a writer that collects messages from its senders in turn and writes them with
-// one system call.
+// A Client keeps one connection per endpoint, shared by all senders. Each connection has a reader for replies, and a
+// writer that collects messages from its senders in turn and writes them with one system call. liveness.go decides how
+// long to wait for a subscriber.
 //
 // A message is resent only if it was certainly not executed: it was not completely handed to the kernel, or the peer
 // closed the connection gracefully without replying. The exception is a batch for another floe cluster, which detects
@@ -134,6 +134,10 @@ func (c *Client) connections() []*conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Keys(c.conns))
+}
+
+func (c *Client) connectionsTo(addresses []address) []*conn {
+	return slices.DeleteFunc(c.connections(), func(conn *conn) bool { return !slices.Contains(addresses, conn.address) })
 }
 
 func (c *Client) slot(a address) (*slot, error) {

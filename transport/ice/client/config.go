@@ -56,7 +56,8 @@ type Config struct {
 	// endpoint. The default is 5s.
 	ConnectTimeout time.Duration
 	// SendTimeout limits how long a subscriber may take to accept a connection, and how long a peer may go without
-	// reading, without acknowledging data, or without sending a reply that is due. The default is 60s.
+	// reading, without acknowledging data, or without sending a reply that is due. A subscriber may take longer to read
+	// or reply while its process is alive. The default is 60s.
 	SendTimeout time.Duration
 	// Timeouts replace SendTimeout in particular cases.
 	Timeouts Timeouts

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"floe/transport/delivery"
+	"floe/transport/ice/proto"
 	"floe/transport/internal/monotime"
 	"floe/transport/internal/tcpinfo"
 	"floe/transport/socket"
@@ -38,12 +39,20 @@ type conn struct {
 	partial      *batch       // the batch that Flush could not write completely, or nil
 	partialSent  int          // number of bytes of partial that are already written
 	recent       throughput
+	nextID       int32
 	carriesLinks bool // see prepareForLinks
 
 	writing atomic.Bool // set during a batch write, which has its own timeout
 	unacked unacked
 	line    line
-	stall   stall
+
+	// See liveness.go. The times are from monotime.
+	servesSubscribers atomic.Bool  // set once a subscriber has attached
+	blockedSince      atomic.Int64 // when the current write or the wait for the peer's close began, or 0
+	stalled           atomic.Bool  // set if that has made no progress for its timeout
+	probing           atomic.Bool  // set while a probe is in flight
+	lastProbe         atomic.Int64 // when the last probe began
+	lastGreeting      atomic.Int64 // when the process last accepted a connection
 
 	// These fields are only used by check.
 	acks           ackMonitor
@@ -57,18 +66,20 @@ type conn struct {
 	ready        []source
 	head         int // index of the next source in ready
 	attached     map[source]struct{}
-	heartbeatDue bool // whether the writer should send a heartbeat
+	heartbeatDue bool         // whether the writer should send a heartbeat
+	pingDue      *proto.Proxy // the object that the writer should ping, or nil
 
-	pendingMu     sync.Mutex
-	pending       map[int32]requester
-	nextID        int32
-	pendingSince  int64 // when (see monotime) pending last became non-empty
-	lastReply     int64 // when (see monotime) the last reply arrived, or 0
-	firstAnswered int32 // the earliest request that was answered since the last timeEvents, or 0
+	pendingMu      sync.Mutex
+	pending        map[int32]requester
+	pendingSince   int64 // when (see monotime) pending last became non-empty
+	lastReply      int64 // when (see monotime) the last reply arrived, or 0
+	firstAnswered  int32 // the earliest request that was answered since the last timeEvents, or 0
+	latestAnswered int32 // the latest request that was ever answered, or 0
 
 	// The times (see monotime) of the last read, the last write, and the last request or reply. Heartbeats do not
 	// update lastUse.
 	lastRead, lastWrite, lastUse atomic.Int64
+	lastTwoway                   atomic.Int64 // when a request that awaits a reply was last written
 }
 
 type connState int
@@ -99,6 +110,9 @@ func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 	conn.lastRead.Store(now)
 	conn.lastWrite.Store(now)
 	conn.lastUse.Store(now)
+	conn.lastTwoway.Store(now)
+	conn.lastProbe.Store(now)
+	conn.lastGreeting.Store(now)
 	conn.excused.Store(now)
 	return conn
 }
@@ -112,6 +126,9 @@ func (c *conn) attach(s source) bool {
 	}
 	s.queueState().queued = false
 	c.attached[s] = struct{}{}
+	if _, ok := s.(*subscriber); ok {
+		c.servesSubscribers.Store(true)
+	}
 	return true
 }
 
@@ -186,14 +203,20 @@ func (c *conn) next() source {
 func (c *conn) addPending(s requester) int32 {
 	c.pendingMu.Lock()
 	defer c.pendingMu.Unlock()
+	id := c.newRequestID()
+	if len(c.pending) == 0 {
+		c.pendingSince = monotime.Now()
+	}
+	c.pending[id] = s
+	return id
+}
+
+// newRequestID allocates a request id. The caller holds writeMu.
+func (c *conn) newRequestID() int32 {
 	c.nextID++
 	if c.nextID <= 0 {
 		c.nextID = 1
 	}
-	if len(c.pending) == 0 {
-		c.pendingSince = monotime.Now()
-	}
-	c.pending[c.nextID] = s
 	return c.nextID
 }
 
@@ -288,12 +311,11 @@ func (c *conn) check(now time.Time) {
 	c.pendingMu.Unlock()
 	since := func(at *atomic.Int64) time.Duration { return time.Duration(monotime.Of(now) - at.Load()) }
 	writing := c.writing.Load()
-	inactive := min(since(&c.lastRead), since(&c.lastUse))
 	owed := time.Duration(monotime.Of(now) - due)
 	if outstanding && c.canRetryAll() {
 		owed = min(owed, c.sinceSending(now))
 	}
-	if outstanding && !writing && c.silentTooLong(min(inactive, since(&c.excused), owed)) {
+	if outstanding && !writing && c.replyTimedOut(min(owed, since(&c.lastTwoway))) {
 		c.fail(errTimeout)
 		return
 	}
@@ -304,6 +326,7 @@ func (c *conn) check(now time.Time) {
 		}
 		c.startInquiry()
 	}
+	c.probeIfLate()
 	c.expireCalls(now)
 	c.timeEvents(now)
 	if c.hostUnresponsive(now) {
@@ -313,7 +336,7 @@ func (c *conn) check(now time.Time) {
 	c.unacked.refresh()
 	idle := since(&c.lastUse)
 	if c.unacked.used() { // Ice sends heartbeats while it is still processing oneway events
-		idle = inactive
+		idle = min(idle, since(&c.lastRead))
 	}
 	if idle > config.IdleTimeout && c.drained() && c.unacked.empty() {
 		c.closeGracefully()
@@ -324,10 +347,10 @@ func (c *conn) check(now time.Time) {
 	}
 }
 
-// silentTooLong reports whether a process that owes a reply has timed out, after that silence on this connection.
-func (c *conn) silentTooLong(silence time.Duration) bool {
+// replyTimedOut reports whether to give up on a process that has owed a reply for the given time.
+func (c *conn) replyTimedOut(owed time.Duration) bool {
 	timeout := c.timeout(c.client.config.Timeouts.Silence) + c.linkTransit()
-	return silence > timeout && !c.client.heardOnOtherConnection(c.address, timeout)
+	return owed > timeout && !c.keepsWaiting(timeout)
 }
 
 // linkTransit returns the time that a large request to another floe cluster gets in addition to the send timeout.
@@ -346,12 +369,31 @@ func (c *conn) heartbeat() {
 	c.signal()
 }
 
-func (c *conn) takeHeartbeat() bool {
+// schedulePing schedules an ice_ping. Nothing waits for its reply, but takeAnswered records it.
+func (c *conn) schedulePing(object *proto.Proxy) {
+	c.mu.Lock()
+	c.pingDue = object
+	c.mu.Unlock()
+	c.signal()
+}
+
+// takeControl returns the scheduled heartbeat and ping, encoded. The caller holds writeMu.
+func (c *conn) takeControl() (messages []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	beat := c.heartbeatDue
+	if c.heartbeatDue {
+		messages = proto.AppendValidate(messages)
+	}
+	if c.pingDue != nil && c.state == connOpen {
+		target := proto.AppendTarget(nil, c.pingDue.Identity, c.pingDue.Facet)
+		params := proto.AppendEmptyEncapsulation(nil, proto.Encoding11)
+		tail := proto.AppendTail(nil, "ice_ping", proto.ModeNonmutating, nil, params)
+		messages = proto.AppendRequestPrefix(messages, c.newRequestID(), target, len(tail))
+		messages = append(messages, tail...)
+	}
 	c.heartbeatDue = false
-	return beat
+	c.pingDue = nil
+	return messages
 }
 
 // notifyLost tells all attached sources that the connection has closed.

@@ -18,7 +18,6 @@ type address struct {
 	host     string
 	port     int32
 	resource string
-	purpose  purpose
 }
 
 func addressOf(e *proto.Endpoint) address {

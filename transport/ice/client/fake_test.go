@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -72,6 +73,8 @@ type server struct {
 	accepted     int
 	closes       int // number of CloseConnection messages received
 	beat         func()
+
+	returnsHeartbeats bool
 }
 
 func newServer(t *testing.T, options ...func(*server)) *server {
@@ -209,6 +212,9 @@ func (s *server) handle(nc net.Conn, message []byte, h proto.Header) bool {
 	if h.Type == proto.MessageValidateConnection && s.beat != nil {
 		s.beat()
 	}
+	if h.Type == proto.MessageValidateConnection && s.returnsHeartbeats {
+		nc.Write(message)
+	}
 	if h.Type != proto.MessageValidateConnection {
 		s.raw = append(s.raw, message)
 	}
@@ -313,8 +319,21 @@ func (s *server) executed() []string {
 	return append([]string(nil), s.got...)
 }
 
+// executedEvents is executed without the client's pings.
+func (s *server) executedEvents() []string {
+	return slices.DeleteFunc(s.executed(), func(operation string) bool { return operation == "ice_ping" })
+}
+
 func always(v action) func(s *server) {
 	return func(s *server) { s.decide = func(*proto.Request) action { return v } }
+}
+
+// freezes makes a server freeze at its first request: it sends no reply, and greets no further connection.
+func freezes(s *server) {
+	s.decide = func(*proto.Request) action {
+		s.skipValidate = true
+		return holdReply
+	}
 }
 
 // once applies v to the first request for operation, and replies with success to all others.

@@ -52,7 +52,7 @@ func parsePath(b []byte) linkPath {
 	}
 	d := proto.NewDecoder(b, proto.Encoding11)
 	text := func() string { return string(d.Bytes()) }
-	p := linkPath{true, text(), address{proto.EndpointType(d.Int32()), text(), d.Int32(), text(), forReplies}, text(), uint64(d.Int64()), false}
+	p := linkPath{true, text(), address{proto.EndpointType(d.Int32()), text(), d.Int32(), text()}, text(), uint64(d.Int64()), false}
 	if d.Finish() != nil {
 		return linkPath{}
 	}

@@ -233,7 +233,7 @@ func TestOwnEventsDoNotWaitForTheHomeOfEventsThatWerePassedOn(t *testing.T) {
 }
 
 func FuzzHandoverNote(f *testing.F) {
-	f.Add(proto.AppendEvent(linkPath{node: "n", home: address{endpointPeer, "h", 1, "c", forReplies}, origin: "o", seq: 7}.note(), new(event("e").Parts())))
+	f.Add(proto.AppendEvent(linkPath{node: "n", home: address{endpointPeer, "h", 1, "c"}, origin: "o", seq: 7}.note(), new(event("e").Parts())))
 	f.Fuzz(func(t *testing.T, note []byte) {
 		ev := event("e").WithNote(note)
 		p := parsePath(encodedPath(ev))

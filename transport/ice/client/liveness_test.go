@@ -2,225 +2,475 @@ package client
 
 import (
 	"context"
-	"math"
-	"slices"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/tcpinfo"
 )
 
-// answerOldest sends one held reply.
-func answerOldest(s *server) {
-	if len(s.held) > 0 {
-		s.held[0]()
-		s.held = s.held[1:]
+// slowProcess has the oneway subscriber "s" of topic "a", and does not read that connection until catchUp is called. TCP
+// shows no more of a slow reader.
+type slowProcess struct {
+	*fixture
+	server  *server
+	at      proto.Endpoint
+	first   net.Conn
+	catchUp func()
+}
+
+type unreadConn struct {
+	net.Conn
+	until <-chan struct{}
+}
+
+func (c unreadConn) Read(p []byte) (int, error) {
+	<-c.until
+	return c.Conn.Read(p)
+}
+
+type withSendQueue struct{ *memnet.Conn }
+
+func (c withSendQueue) Unacked() (int, error)     { return c.Unacknowledged(), nil }
+func (withSendQueue) Info() (tcpinfo.Info, error) { return tcpinfo.Info{}, nil }
+
+func newSlowProcess(t *testing.T, kind proto.EndpointType, mode proto.ProxyMode) *slowProcess {
+	cert, pool := certificate(t)
+	reads := make(chan struct{})
+	p := &slowProcess{catchUp: sync.OnceFunc(func() { close(reads) })}
+	var accepted atomic.Int32
+	p.server = serverOn(t, func(l net.Listener) net.Listener {
+		return wrapped{l, func(nc net.Conn) (_ net.Conn, err error) {
+			switch kind {
+			case proto.EndpointSSL:
+				nc = tls.Server(nc, &tls.Config{Certificates: []tls.Certificate{cert}})
+			case proto.EndpointWS:
+				nc, err = acceptWebSocket(nc)
+			}
+			if accepted.Add(1) > 1 {
+				return nc, err
+			}
+			p.first = nc
+			return unreadConn{nc, reads}, err
+		}}
+	})
+	t.Cleanup(p.catchUp)
+	budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 16 << 20})
+	t.Cleanup(budget.Close)
+	p.fixture = newFixture(t, Config{TLS: func() *tls.Config { return &tls.Config{RootCAs: pool} }}, delivery.Config{Budget: budget})
+	p.client.dialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		nc, err := memnet.For(t).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return withSendQueue{nc.(*memnet.Conn)}, nil
+	}
+	p.at = p.server.endpoint()
+	p.at.Type = kind
+	p.group.subscribe("s", proxyTo(mode, p.at))
+	return p
+}
+
+// burst publishes n events of 1 KB. About 64 reach the process's host, and 256 block a write.
+func (p *slowProcess) burst(n int) []string {
+	for _, name := range names(n) {
+		p.Topic("a").Publish(sized(name, 1000), nil)
+	}
+	virtualSleep(time.Second)
+	return names(n)
+}
+
+func virtualSleep(d time.Duration) {
+	time.Sleep(d)
+	virtual.Wait()
+}
+
+func (p *slowProcess) freeze() { p.server.set(func(s *server) { s.skipValidate = true }) }
+
+// dispatchFor sends the heartbeats of a long dispatch on the first connection.
+func (p *slowProcess) dispatchFor(d time.Duration) {
+	for range d / (30 * time.Second) {
+		p.first.Write(proto.AppendValidate(nil))
+		virtualSleep(30 * time.Second)
 	}
 }
 
-// subscribeToBusy adds a second durable topic with the same process.
-func (r *repeating) subscribeToBusy() {
-	r.group.must(fsm.CreateTopic{Name: "busy"})
-	r.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "busy", Durable: true, Retry: time.Second}})
-	proxy := proto.AppendProxy(nil, new(proxyTo(proto.Oneway, r.server.endpoint())), proto.Encoding11)
-	r.group.must(fsm.Subscribe{Topic: "busy", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}, Proxy: proxy}})
+func (p *slowProcess) subscribeTwowayToB() (subscribed func() bool) {
+	proxy := proxyTo(proto.Twoway, p.at)
+	s := topics.Subscription{Identity: topics.Identity{Name: "s"}, Proxy: proto.AppendProxy(nil, &proxy, proto.Encoding11)}
+	p.group.must(fsm.CreateTopic{Name: "b"})
+	p.group.must(fsm.Subscribe{Topic: "b", Subscription: s})
+	return func() bool { return len(p.group.View().Graph.Topic("b").Subscriptions) == 1 }
 }
 
-func TestEventsBehindAnotherTopicOfASlowProcessAreNeitherRepeatedNorReported(t *testing.T) {
-	eachRepeating(t, func(r *repeating) {
-		r.subscribeToBusy()
-		r.server.set(always(holdReply))
-		for range 60 {
-			r.Topic("busy").Publish(event("busy"), nil)
-		}
-		time.Sleep(time.Second)
-		r.publish(names(3)...)
-		for range 70 {
-			r.server.set(answerOldest)
-			time.Sleep(time.Second)
-			wantEqual(r.t, len(r.Problems())+len(r.Warnings()), 0)
-		}
-		wantEqual(r.t, len(r.server.executed()), 63)
-		wantEqual(r.t, r.Total(), delivery.Counts{Offered: 63, Delivered: 63})
-	})
+func (p *slowProcess) wantAfterCatchingUp(t *testing.T, want []string) {
+	t.Helper()
+	p.catchUp()
+	virtualSleep(5 * time.Second)
+	wantEqual(t, p.server.executed(), want)
+	wantStatus(t, append(p.Problems(), p.client.Warnings()...), "")
 }
 
-func TestEventFailsIfItsProcessAnswersOnlyLaterOnes(t *testing.T) {
-	eachRepeating(t, func(r *repeating) {
-		r.subscribeToBusy()
-		r.server.set(failOn("hangs", holdReply))
-		r.publish("hangs")
-		for range 25 {
-			time.Sleep(time.Second)
-			r.Topic("busy").Publish(event("busy"), nil)
-		}
-		wantEqual(r.t, r.setAside(), "hangs\n")
-	})
+// wantStatus expects one line that contains want, or no line if want is empty.
+func wantStatus(t *testing.T, lines []string, want string) {
+	t.Helper()
+	if len(lines) != min(1, len(want)) || !strings.Contains(strings.Join(lines, ""), want) {
+		t.Errorf("status = %q, want %q", lines, want)
+	}
 }
 
-func TestActivityShowsTheWorkOfAProcessOnAnotherTopic(t *testing.T) {
-	eachRepeating(t, func(r *repeating) {
-		idle := r.group.View().Graph.Topic("a").Subscriptions[0].Proxy
-		elsewhere := proto.AppendProxy(nil, new(proxyTo(proto.Twoway, newServer(r.t).endpoint())), proto.Encoding11)
-		want := func(proxy []byte, within time.Duration, want ...bool) {
-			r.t.Helper()
-			time.Sleep(300 * time.Millisecond)
-			busy, replied := r.client.Activity(proxy, within)
-			wantEqual(r.t, []bool{busy, replied}, want)
-		}
-		r.subscribeToBusy()
-		r.server.set(always(holdReply))
-		r.Topic("busy").Publish(event("busy"), nil)
-		want(idle, time.Hour, true, false)
-		r.server.release()
-		want(idle, time.Second, false, true)
-		want(elsewhere, time.Second, false, false)
-		want(idle, time.Second/2, false, false)
-
-		r.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "busy", Durable: true}}) // nothing is repeated
-		r.server.set(always(holdReply))
-		r.Topic("busy").Publish(event("hangs"), nil)
-		want(idle, 0, true, false)
-		time.Sleep(2 * time.Second) // the send timeout
-		want(idle, 0, false, false)
-	})
-}
-
-func TestRequestOrderSurvivesTheWrapOfIDs(t *testing.T) {
-	wantEqual(t, []bool{precedes(1, 2), precedes(2, 2), precedes(math.MaxInt32, 1), precedes(1, math.MaxInt32)},
-		[]bool{true, false, true, false})
-}
-
-func TestProcessThatRepliesMayLeaveItsSocketFull(t *testing.T) {
-	for replies, connections := range map[bool]int{true: 1, false: 0} {
-		memnet.Test(t, func(t *testing.T) {
-			s := newServer(t, func(s *server) { s.stalled = true })
-			st := newDurable(t, Config{SendTimeout: 2 * time.Second})
-			st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
-			st.stream(0, 50, 10e3, 0)
-			time.Sleep(time.Second / 2)
-			s.listener.Close()
-			for id := range int32(6) {
-				s.set(func(s *server) {
-					for nc := range s.conns {
-						if replies {
-							nc.Write(proto.AppendEmptyReply(nil, id+1, proto.Encoding11))
-						}
-					}
+func TestSlowOnewaySubscriberGetsEveryEventInOrder(t *testing.T) {
+	for _, kind := range []proto.EndpointType{proto.EndpointTCP, proto.EndpointSSL, proto.EndpointWS} {
+		for _, mode := range []proto.ProxyMode{proto.Oneway, proto.BatchOneway} {
+			for _, events := range []int{10, 600} { // the connection becomes idle, or a write blocks
+				memnet.Run(t, fmt.Sprint(kind, mode, events), func(t *testing.T) {
+					p := newSlowProcess(t, kind, mode)
+					want := p.burst(events)
+					virtualSleep(5 * time.Minute)
+					wantEqual(t, len(p.client.Warnings()), events/600)
+					p.publish("late")
+					virtualSleep(5 * time.Minute)
+					wantStatus(t, p.client.Warnings(), `subscriber "s" of topic "a" at `+p.server.address())
+					p.wantAfterCatchingUp(t, append(want, "late"))
 				})
-				time.Sleep(time.Second)
 			}
-			wantEqual(t, len(st.client.connections()), connections)
-		})
-	}
-}
-
-func TestSubscribingAgainAtTheSameProxyRepeatsNothingAndAppliesTheNewQoS(t *testing.T) {
-	for window, qos := range map[int][]topics.Setting{twowayWindow: nil, 1: {ordered}} {
-		memnet.Test(t, func(t *testing.T) {
-			s, st := newServer(t, always(holdReply)), newDurable(t, Config{})
-			st.group.must(fsm.RaiseVersion{Version: fsm.Version7})
-			st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
-			st.publish(names(20)...)
-			for range 2 {
-				time.Sleep(3 * time.Second)
-				sub := st.group.View().Graph.Topic("a").Subscriptions[0]
-				sub.QoS = qos
-				st.group.must(fsm.TakeOver{Topic: "a", Subscription: sub})
-			}
-			time.Sleep(3 * time.Second)
-			s.release()
-			time.Sleep(2 * time.Second)
-			wantEqual(t, s.executed(), names(twowayWindow+window))
-			s.set(always(replyOK))
-			s.release()
-			st.publish("e20")
-			time.Sleep(time.Second)
-			wantEqual(t, s.executed(), names(21))
-			wantEqual(t, st.Total(), delivery.Counts{Offered: 21, Delivered: 21})
-		})
-	}
-}
-
-func TestNewRetryCountDoesNotWaitForTheEventsInFlight(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		s, st := newServer(t, always(holdReply)), newDurable(t, Config{})
-		st.group.must(fsm.RaiseVersion{Version: fsm.Version7})
-		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
-		st.publish("e0")
-		time.Sleep(time.Second)
-		sub := st.group.View().Graph.Topic("a").Subscriptions[0]
-		sub.QoS = []topics.Setting{{Key: "release", Value: "2"}, {Key: "reliability"}, {Key: "retryCount", Value: "5"}}
-		st.group.must(fsm.TakeOver{Topic: "a", Subscription: sub})
-		time.Sleep(time.Second)
-		st.publish("e1")
-		time.Sleep(time.Second)
-		wantEqual(t, s.executed(), names(2))
-	})
-}
-
-func TestSubscribingAgainInAnotherModeRepeatsNothing(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		s, st := newServer(t, always(holdReply)), newDurable(t, Config{})
-		st.group.must(fsm.RaiseVersion{Version: fsm.Version7})
-		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
-		st.publish(names(20)...)
-		time.Sleep(time.Second)
-		sub, p := st.group.View().Graph.Topic("a").Subscriptions[0], proxyTo(proto.Oneway, s.endpoint())
-		p.Identity = proto.Identity(sub.Identity)
-		sub.Proxy = proto.AppendProxy(nil, &p, proto.Encoding11)
-		st.group.must(fsm.TakeOver{Topic: "a", Subscription: sub})
-		time.Sleep(3 * time.Second)
-		s.release()
-		time.Sleep(2 * time.Second)
-		wantEqual(t, s.executed(), names(20)) // a oneway subscriber's window takes all the rest
-	})
-}
-
-func TestDurableLinkSetsAsideOnlyTheEventsThatAreTooLarge(t *testing.T) {
-	overOcean(t, "", func(t *testing.T, f *farNode) {
-		f.with(func() { f.limit = 5000 })
-		r := &repeating{spool: t.TempDir()}
-		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: r.spool, SpoolBytes: 1 << 20})
-		t.Cleanup(budget.Close)
-		st := newFixture(t, Config{Clusters: f}, delivery.Config{Budget: budget,
-			Record: func(_ string, _ time.Time, e proto.Event) []byte { return slices.Concat(e.Operation, []byte("\n")) }})
-		st.group.setPolicy(fsm.Policy{Durable: true})
-		st.group.linkTo(otherCluster)
-		st.stream(0, 20, 100, 10*time.Millisecond)
-		st.stream(100, 102, 6000, 0)
-		st.stream(20, 30, 100, 0)
-		st.stream(102, 103, 6000, 0)
-		time.Sleep(time.Second)
-		st.stream(30, 40, 100, 0)
-		f.wantAll(40)
-		wantEqual(t, r.setAside(), "e100\ne101\ne102\n")
-		wantEqual(t, st.receiver().Dropped[delivery.TooLarge], uint64(3))
-		wantEqual(t, len(st.Problems()), 1)
-	})
-}
-
-func TestRepliesToOtherNodesExcuseOneSendTimeoutForEach(t *testing.T) {
-	for replied, limit := range map[bool]time.Duration{false: 20 * time.Second, true: time.Minute} {
-		for silence, retry := range map[time.Duration]time.Duration{0: 0, Never: 10 * time.Second} {
-			memnet.Test(t, func(t *testing.T) {
-				s := newServer(t, always(holdReply))
-				st := newDurable(t, Config{SendTimeout: 20 * time.Second, Timeouts: Timeouts{Silence: silence},
-					RepliedElsewhere: func(context.Context, []byte, time.Duration) (bool, int) { return replied, 2 }})
-				st.group.must(fsm.RaiseVersion{Version: fsm.Version7})
-				st.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Retry: retry}})
-				st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
-				st.publish("e")
-				time.Sleep(limit - time.Second)
-				wantEqual(t, s.executed(), []string{"e"})
-				wantEqual(t, len(st.Problems())+len(st.Warnings()), 0)
-				time.Sleep(10 * time.Second)
-				wantEqual(t, s.executed(), []string{"e", "e"})
-			})
 		}
 	}
+}
+
+func TestTwowayEventWaitsBehindOnewayEventsOnTheSameConnection(t *testing.T) {
+	for _, events := range []int{10, 600} {
+		memnet.Test(t, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+			want := p.burst(events)
+			subscribed := p.subscribeTwowayToB()
+			p.Topic("b").Publish(event("twoway"), nil)
+			virtualSleep(5 * time.Minute)
+			wantEqual(t, len(p.client.connections()), 1)
+			wantEqual(t, len(p.server.executed()), 0)
+
+			p.catchUp()
+			virtualSleep(5 * time.Second)
+			wantEqual(t, len(p.server.executed()), len(want)+1)
+			wantEqual(t, subscribed(), true)
+			wantStatus(t, p.Problems(), "")
+		})
+	}
+}
+
+func TestLongTwowayEventWithoutHeartbeatsOnlyBringsAWarning(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t, once("long", holdReply))
+		st := newFixture(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()), ordered)
+		st.publish("long", "next")
+		virtualSleep(55 * time.Second)
+		wantStatus(t, st.client.Warnings(), "")
+		virtualSleep(10 * time.Minute)
+		wantStatus(t, st.client.Warnings(), "has not replied for over 1m0s")
+
+		s.release()
+		virtualSleep(time.Second)
+		wantEqual(t, s.executed(), []string{"long", "next"})
+		wantStatus(t, append(st.Problems(), st.client.Warnings()...), "")
+		s.set(func(s *server) {
+			probes := s.accepted - 1
+			wantEqual(t, probes, 65)
+			wantEqual(t, s.closes, probes)
+		})
+	})
+}
+
+func TestSubscriberThatKeepsReplyingIsNotProbed(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t, always(holdReply))
+		st := newFixture(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
+		st.publish(names(30)...)
+		for range 30 {
+			virtualSleep(8 * time.Second)
+			s.set(answerOldest)
+		}
+		s.set(func(s *server) { wantEqual(t, s.accepted, 1) })
+	})
+}
+
+func TestLinkIsNotProbedAndTimesOut(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := asTopic(newServer(t))
+		s.set(once("forward", holdReply))
+		st := newFixture(t, Config{}, delivery.Config{})
+		st.group.linkTo(remoteTopic(s.server))
+		st.publish("e")
+		becomesTrue(t, "the link fails", time.Minute, 62*time.Second, func() bool { return st.receiver().Lost() == 1 })
+	})
+}
+
+func TestOnewayWritesDoNotExtendTheWaitForAReply(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.burst(1)
+		p.freeze()
+		subscribed := p.subscribeTwowayToB()
+		p.Topic("b").Publish(event("twoway"), nil)
+		for range 55 {
+			p.burst(1)
+		}
+		becomesTrue(t, "it is removed", 5*time.Second, 7*time.Second, func() bool { return !subscribed() })
+	})
+}
+
+// retryOnB makes topic "b" durable, and repeats its hung events.
+func (p *slowProcess) retryOnB() {
+	p.group.must(fsm.RaiseVersion{Version: fsm.Version7})
+	p.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "b", Durable: true, Retry: 5 * time.Second}})
+	p.subscribeTwowayToB()
+}
+
+func TestRetryBehindOnewayEventsCountsFromALaterReply(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.server.set(once("hangs", holdReply))
+		p.retryOnB()
+		want := p.burst(10)
+		p.Topic("b").Publish(event("hangs"), nil)
+		virtualSleep(10 * time.Minute)
+		wantStatus(t, p.Warnings(), "has not replied")
+
+		p.catchUp()
+		virtualSleep(59 * time.Second)
+		wantEqual(t, p.server.executedEvents(), append(want, "hangs"))
+		virtualSleep(4 * time.Second)
+		wantEqual(t, p.server.executedEvents(), append(want, "hangs", "hangs"))
+	})
+}
+
+func TestEarlierReplyDoesNotStartRetryBehindOnewayEvents(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.catchUp()
+		p.retryOnB()
+		p.Topic("b").Publish(event("answered"), nil)
+		virtualSleep(time.Second)
+		p.burst(1)
+		p.server.set(always(holdReply))
+		p.Topic("b").Publish(event("waits"), nil)
+		virtualSleep(10 * time.Minute)
+		wantEqual(t, p.server.executedEvents(), []string{"answered", "e0", "waits"})
+	})
+}
+
+func TestRetryReplacesAConnectionOnlyIfItIsNotRead(t *testing.T) {
+	for _, reads := range []bool{false, true} {
+		memnet.Test(t, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+			if reads {
+				p.server.set(once("e", holdReply))
+				p.catchUp()
+			}
+			p.retryOnB()
+			p.Topic("b").Publish(event("e"), nil)
+			virtualSleep(time.Second)
+			first := p.client.connections()[0]
+			becomesTrue(t, "it is delivered", 59*time.Second, 63*time.Second, func() bool { return p.Total().Delivered == 1 })
+			wantEqual(t, first.currentState() == connOpen, reads)
+		})
+	}
+}
+
+func TestFrozenOnewaySubscriberIsRemovedAndItsLossReported(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.burst(600)
+		p.freeze()
+		becomesTrue(t, "it is removed", 118*time.Second, 3*time.Minute, func() bool { return !p.group.subscribed("s") })
+		wantStatus(t, p.Problems(), fmt.Sprint(p.Stats().Total.Dropped[delivery.Doubtful], " queued events were dropped"))
+		wantStatus(t, p.client.Warnings(), "")
+	})
+}
+
+func TestSubscriberThatFreezesAfterAProbeIsRemoved(t *testing.T) {
+	for _, events := range []int{1, 600} {
+		memnet.Test(t, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, proto.BatchOneway)
+			p.burst(events)
+			virtualSleep(330 * time.Second)
+			p.freeze()
+			p.publish("late")
+			becomesTrue(t, "it is removed", 2*time.Minute, 3*time.Minute, func() bool { return !p.group.subscribed("s") })
+		})
+	}
+}
+
+func TestDroppedEventsAreReportedOnlyIfThisNodeClosed(t *testing.T) {
+	memnet.Run(t, "the process exits", func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.burst(600)
+		abort(p.first)
+		virtualSleep(time.Second)
+		wantEqual(t, p.Stats().Total.Dropped[delivery.Doubtful] > 0, true)
+		wantStatus(t, append(p.Problems(), p.Warnings()...), "")
+	})
+	memnet.Run(t, "the node stops", func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.burst(200)
+		p.Suspend()
+		p.client.Close(t.Context())
+		wantStatus(t, p.Problems(), "")
+		wantStatus(t, p.Warnings(), "the node stopped")
+	})
+}
+
+func TestHeartbeatsKeepABusyOnewaySubscriberWithAWarning(t *testing.T) {
+	for _, mode := range []proto.ProxyMode{proto.Oneway, proto.BatchOneway} {
+		memnet.Test(t, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, mode)
+			want := p.burst(600)
+			p.freeze()
+			p.dispatchFor(10 * time.Minute)
+			wantStatus(t, p.client.Warnings(), "has accepted no data")
+			p.wantAfterCatchingUp(t, want)
+		})
+	}
+}
+
+func TestVoterVouchesForAProcessWhileItSendsHeartbeats(t *testing.T) {
+	for _, mode := range []proto.ProxyMode{proto.Twoway, proto.Oneway, proto.BatchOneway} {
+		memnet.Test(t, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, mode)
+			reachable := func(at proto.Endpoint) bool {
+				proxy := proxyTo(mode, at)
+				return p.client.Probe(t.Context(), proto.AppendProxy(nil, &proxy, proto.Encoding11))
+			}
+			p.burst(10)
+			p.freeze()
+			p.dispatchFor(10 * time.Minute)
+			wantEqual(t, reachable(p.at), true)
+
+			otherProcess := p.at
+			otherProcess.Port++
+			wantEqual(t, reachable(otherProcess), false)
+
+			virtualSleep(31 * time.Second) // the last heartbeat is now older than the send timeout
+			wantEqual(t, reachable(p.at), false)
+		})
+	}
+}
+
+func TestVoterVouchesForASlowReaderWhosePingWaits(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		for range 4 { // too few to block a write, so nothing is late
+			p.burst(1)
+			virtualSleep(30 * time.Second)
+		}
+		proxy := proxyTo(proto.Oneway, p.at)
+		wantEqual(t, p.client.Probe(t.Context(), proto.AppendProxy(nil, &proxy, proto.Encoding11)), true)
+	})
+}
+
+func TestLongOnewayDispatchKeepsATwowaySubscriberUntilItsHeartbeatsEnd(t *testing.T) {
+	for name, idle := range map[string]time.Duration{"open connection": 0, "closing connection": 65 * time.Second} {
+		memnet.Run(t, name, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+			p.burst(1)
+			virtualSleep(idle)
+			subscribed := p.subscribeTwowayToB()
+			p.freeze()
+			p.Topic("b").Publish(event("e"), nil)
+			p.dispatchFor(5 * time.Minute)
+			becomesTrue(t, "it is removed", 29*time.Second, 92*time.Second, func() bool { return !subscribed() })
+		})
+	}
+}
+
+func TestNewPolicyKeepsTheOrderOfASlowSubscriber(t *testing.T) {
+	for _, events := range []int{10, 600} {
+		memnet.Test(t, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+			want := p.burst(events)
+			p.group.setPolicy(fsm.Policy{Durable: true})
+			virtualSleep(time.Second)
+			p.publish("durable")
+			virtualSleep(5 * time.Minute)
+			p.wantAfterCatchingUp(t, append(want, "durable"))
+
+			p.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: time.Hour}})
+			virtualSleep(5 * time.Second)
+			p.publish("ordinary")
+			p.wantAfterCatchingUp(t, append(want, "durable", "ordinary"))
+			wantEqual(t, len(p.client.connections()), 1)
+		})
+	}
+}
+
+func TestWarningEndsWhileTheBacklogDrains(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.burst(2000)
+		virtualSleep(3 * time.Minute)
+		wantStatus(t, p.client.Warnings(), "has accepted no data")
+		_, err := p.first.Read(make([]byte, memnet.BufferSize))
+		wantEqual(t, err, nil)
+		virtualSleep(time.Second)
+		wantStatus(t, p.client.Warnings(), "")
+	})
+}
+
+func TestLongTwowayDispatchKeepsAOnewaySubscriber(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.subscribeTwowayToB()
+		p.Topic("b").Publish(event("long"), nil)
+		virtualSleep(time.Second)
+		p.freeze()
+		p.publish("waits")
+		p.dispatchFor(5 * time.Minute)
+		wantEqual(t, p.group.subscribed("s"), true)
+	})
+}
+
+func TestGracefulCloseCompletesAPartlyWrittenMessage(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		conn, err := newClient(t, Config{}).dial(addressOf(new(s.endpoint())))
+		wantEqual(t, err, nil)
+		conn.partial = newBatch(conn, conn.limit)
+		conn.partial.request(0, proto.AppendTarget(nil, proto.Identity{Name: "s"}, ""), event("e"))
+		conn.partialSent, _ = conn.nc.Write(conn.partial.buf[:20])
+		conn.closeGracefully()
+		conn.run()
+		wantEqual(t, s.executed(), []string{"e"})
+	})
+}
+
+func TestLossWithAVanishedHostIsReported(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.burst(200)
+		p.client.connections()[0].fail(errHostUnresponsive)
+		virtual.Wait()
+		wantStatus(t, p.Problems(), "its host stopped acknowledging data")
+	})
+}
+
+// Several batches would occupy all threads of a process, and lose their order.
+func TestLargeFlushIsOneBatch(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.BatchOneway)
+		p.publish(names(250)...)
+		p.wantAfterCatchingUp(t, names(250))
+		p.server.set(func(s *server) { wantEqual(t, s.batches, []int{250}) })
+	})
 }

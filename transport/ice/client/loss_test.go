@@ -1,8 +1,10 @@
 package client
 
 import (
+	"errors"
 	"runtime"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -123,6 +125,18 @@ func TestResetDropsUnacknowledgedEvents(t *testing.T) {
 	eventually(t, "drops are counted", func() bool { return st.receiver().Dropped[delivery.Doubtful] > 0 })
 	if r := st.receiver(); r.Offered != r.Delivered+r.Lost()+r.Queued {
 		t.Errorf("counters don't add up: %+v", r.Counts)
+	}
+}
+
+func TestWrittenEventsCountAsDeliveredOnlyIfTheKernelCannotReportAcknowledgements(t *testing.T) {
+	for err, delivered := range map[error]bool{errors.ErrUnsupported: true, syscall.ENOPROTOOPT: true, net.ErrClosed: false} {
+		u := unacked{socket: noTCPInfo{err: err}}
+		s := &subscriber{sender: sender{receiver: new(delivery.Receiver), awaitsAcks: true}}
+		u.add(&batch{entries: []entry{{end: 10}}, parts: []part{{source: s, to: 1}}}, 10)
+		u.refresh()
+		if u.empty() != delivered {
+			t.Errorf("%v: delivered = %v, want %v", err, u.empty(), delivered)
+		}
 	}
 }
 

@@ -95,7 +95,7 @@ func TestOnlyTheEventThatKeepsFailingIsSetAside(t *testing.T) {
 			wantEqual(r.t, r.setAside(), "e2\n")
 			wantEqual(r.t, r.receiver().Delivered, uint64(9))
 			if r.ordered {
-				wantEqual(r.t, slices.Compact(slices.DeleteFunc(r.server.executed(), func(op string) bool { return op == "ice_ping" })), names(10))
+				wantEqual(r.t, slices.Compact(r.server.executedEvents()), names(10))
 			}
 		})
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -49,13 +48,19 @@ func (s *sender) schedule(b *delivery.Burst) {
 	}
 	if s.conn != nil {
 		queued := s.conn.enqueue(s.self, b)
-		awaitsClose := len(s.outstanding) > 0 || s.conn.address.purpose == forOneway // lost comes next
-		if queued || awaitsClose {
+		if queued || s.awaitsClose() {
 			return
 		}
 		s.detach()
 	}
 	s.connecting = s.client.start(s.connect)
+}
+
+// awaitsClose reports whether the sender must stay on a closing connection until lost is called, because events on a new
+// connection could overtake its earlier events. The caller holds mu.
+func (s *sender) awaitsClose() bool {
+	mayHaveUnread := s.awaitsAcks && s.conn.unacked.used()
+	return mayHaveUnread || len(s.outstanding) > 0
 }
 
 // detach releases the connection. The caller holds mu.
@@ -108,18 +113,13 @@ func (s *sender) find() (*conn, []byte, error) {
 	return conn, r.target, err
 }
 
-// reach connects to one of the endpoints. A subscriber's time starts again while its process is busy on its other connection.
-func (s *sender) reach(endpoints []address, timeout time.Duration) (*conn, error) {
-	addresses := make([]address, len(endpoints))
-	for i, a := range endpoints {
-		addresses[i] = a.with(s.purpose())
-	}
-	isBusy := func(a address) bool { return s.client.heardOnOtherConnection(a, timeout) }
+// reach connects to one of the addresses. A subscriber keeps trying while its process is alive on a closing connection.
+func (s *sender) reach(addresses []address, timeout time.Duration) (*conn, error) {
 	for {
 		ctx, cancel := context.WithTimeout(s.client.ctx, timeout)
 		conn, err := s.client.reach(ctx, addresses, s.wait)
 		cancel()
-		if s.wait == failFast || !isTimeout(err) || !slices.ContainsFunc(addresses, isBusy) {
+		if s.wait == failFast || !isTimeout(err) || !s.client.aliveWithin(addresses, timeout) {
 			return conn, err
 		}
 	}

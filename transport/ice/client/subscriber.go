@@ -43,6 +43,7 @@ type unanswered struct {
 	event    *delivery.Event
 	written  bool
 	dueSince int64 // see monotime and timeEvents; 0 until it is the oldest
+	readable bool  // see canHaveRead
 }
 
 // Subscriber returns the sender for a subscription.
@@ -211,13 +212,8 @@ func (s *subscriber) fill(b *batch) (more bool) {
 
 func (s *subscriber) fillByMode(b *batch) (more bool) {
 	window := s.replyWindow()
-	needsOneway := s.awaitsAcks && window == 0
-	hasOneway := b.conn.address.purpose == forOneway
 	switch {
-	case needsOneway != hasOneway:
-		s.changeConnection()
-		return false
-	case window > 0:
+	case window > 0 || len(s.outstanding) > 0: // when a policy ends, oneway events wait for the last replies
 		return s.fillTwoway(b, window)
 	case s.batch:
 		return s.fillBatch(b)

@@ -78,7 +78,6 @@ func (s *subscriber) fillBatch(b *batch) (more bool) {
 	}
 	b.events = slices.DeleteFunc(b.events, func(ev *delivery.Event) bool { return !s.fits(b, ev) })
 	if len(b.events) > 0 {
-		b.conn.stall.batches.Store(true)
 		b.batchRequest(s.target)
 	}
 	switch {

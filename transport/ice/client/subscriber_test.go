@@ -251,9 +251,9 @@ func TestStalledSubscriberDoesNotDelayOthers(t *testing.T) {
 	})
 }
 
-func TestSubscriberThatNeverRepliesIsRemoved(t *testing.T) {
+func TestFrozenTwowaySubscriberIsRemoved(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newServer(t, always(holdReply))
+		s := newServer(t, freezes)
 		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
 		st.publish("a")

@@ -76,7 +76,7 @@ func (c *conn) expireCalls(now time.Time) {
 	for id, since := range c.firstSeen {
 		switch {
 		case time.Duration(monotime.Of(now)-since) < c.client.config.SendTimeout:
-		case c.lastRead.Load() <= since: // the network may be at fault, so a second node must confirm a removal
+		case !c.aliveWithin(elapsed(since)): // the network may be at fault, so a second node must confirm a removal
 			c.fail(errTimeout)
 		default: // other subscribers may share the connection
 			if s := c.takePending(id); s != nil {

@@ -19,10 +19,13 @@ func TestTimeoutsDecideWhenASubscriberIsRemoved(t *testing.T) {
 		peer     func(*server)
 		after    time.Duration
 	}{
-		"silent":                 {Timeouts{}, always(holdReply), 60 * second},
-		"silent, short limit":    {Timeouts{Silence: 10 * second}, always(holdReply), 10 * second},
-		"silent, no limit":       {Timeouts{Silence: Never}, always(holdReply), kept},
-		"silent, whole call":     {Timeouts{Silence: Never, WholeCall: true}, always(holdReply), 60 * second},
+		"silent":                 {Timeouts{}, freezes, 60 * second},
+		"silent, short limit":    {Timeouts{Silence: 10 * second}, freezes, 10 * second},
+		"silent, no limit":       {Timeouts{Silence: Never}, freezes, kept},
+		"silent, whole call":     {Timeouts{Silence: Never, WholeCall: true}, freezes, 60 * second},
+		"greetings":              {Timeouts{}, always(holdReply), kept},
+		"greetings, short limit": {Timeouts{Silence: 5 * second}, always(holdReply), kept},
+		"greetings, whole call":  {Timeouts{WholeCall: true}, always(holdReply), 60 * second},
 		"heartbeats":             {Timeouts{}, beating, kept},
 		"heartbeats, whole call": {Timeouts{WholeCall: true}, beating, 60 * second},
 		"replies, whole call":    {Timeouts{WholeCall: true}, always(replyOK), kept},
@@ -83,12 +86,8 @@ func TestCallTimeoutGivesUpNoDurableEvent(t *testing.T) {
 	})
 }
 
-// beating makes a server hold its replies, and return each heartbeat.
+// beating makes a server act like a process whose only thread is busy: it sends nothing but heartbeats.
 func beating(s *server) {
-	always(holdReply)(s)
-	s.beat = func() {
-		for nc := range s.conns {
-			nc.Write(proto.AppendValidate(nil))
-		}
-	}
+	freezes(s)
+	s.returnsHeartbeats = true
 }

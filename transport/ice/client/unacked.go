@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"syscall"
 
 	"floe/transport/delivery"
 	"floe/transport/internal/tcpinfo"
@@ -87,7 +88,7 @@ func (u *unacked) confirm() {
 		return
 	}
 	pending, err := u.socket.Unacked()
-	if errors.Is(err, errors.ErrUnsupported) {
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.ENOPROTOOPT) { // gVisor returns the latter
 		pending = 0 // without kernel support, written means delivered
 	} else if err != nil {
 		return

@@ -55,10 +55,12 @@ func (c *conn) writeReady() {
 		c.partial = nil
 		c.flush(b, c.partialSent)
 	}
-	if c.takeHeartbeat() {
-		c.writeHeartbeat()
-	}
-	for s := c.next(); s != nil; s = c.next() {
+	for {
+		c.writeScheduledControl() // in each turn, because a backlog may never end
+		s := c.next()
+		if s == nil {
+			return
+		}
 		if b := c.gather(s); b.size > 0 {
 			c.flush(b, 0)
 		} else {
@@ -153,6 +155,10 @@ func (c *conn) finishWrite(b *batch, n int, err error) {
 	c.recent.add(now, n)
 	c.lastWrite.Store(now)
 	c.lastUse.Store(now)
+	onlyOneway := c.servesSubscribers.Load() && countOneway(b.entries) == len(b.entries)
+	if !onlyOneway {
+		c.lastTwoway.Store(now)
+	}
 	b.report(n)
 	c.unacked.add(b, n)
 	b.release()
@@ -166,9 +172,11 @@ func (c *conn) finishWrite(b *batch, n int, err error) {
 func writeAll(tcp net.Conn, owner *conn, v net.Buffers, timeout time.Duration) (n int, err error) {
 	defer tcp.SetWriteDeadline(time.Time{})
 	if owner != nil {
-		defer owner.stall.reported.Store(false)
+		owner.blockedSince.Store(monotime.Now())
+		defer owner.blockedSince.Store(0)
+		defer owner.stalled.Store(false)
 	}
-	for timeouts := 0; ; {
+	for {
 		tcp.SetWriteDeadline(time.Now().Add(timeout))
 		wrote, err := v.WriteTo(tcp)
 		n += int(wrote)
@@ -176,13 +184,12 @@ func writeAll(tcp net.Conn, owner *conn, v net.Buffers, timeout time.Duration) (
 			return n, err
 		}
 		if wrote > 0 {
-			timeouts = 0
 			continue
 		}
-		timeouts++
-		if owner == nil || !owner.keepsWriting(timeouts, timeout) {
+		if owner == nil || !owner.keepsWriting(timeout) {
 			return n, err
 		}
+		owner.stalled.Store(true)
 	}
 }
 
@@ -208,8 +215,12 @@ func (c *conn) writeControl(message []byte) (err error) {
 	return err
 }
 
-func (c *conn) writeHeartbeat() {
-	if err := c.writeControl(proto.AppendValidate(nil)); err != nil {
+func (c *conn) writeScheduledControl() {
+	messages := c.takeControl()
+	if len(messages) == 0 {
+		return
+	}
+	if err := c.writeControl(messages); err != nil {
 		c.fail(err)
 	}
 	c.lastWrite.Store(monotime.Now())
@@ -218,7 +229,8 @@ func (c *conn) writeHeartbeat() {
 // FarewellTime is how long [Client.Close] waits for peers to close their connections.
 const FarewellTime = 2 * time.Second
 
-// sendClose sends CloseConnection and waits for the peer to close its side.
+// sendClose sends CloseConnection and waits for the peer to close its side. Only that shows that the peer has read
+// all oneway events, so the wait for those lasts as long as the process is alive.
 func (c *conn) sendClose(readEnded <-chan struct{}) {
 	if c.address.datagram() {
 		return
@@ -226,10 +238,18 @@ func (c *conn) sendClose(readEnded <-chan struct{}) {
 	if err := c.writeControl(proto.AppendClose(nil)); err != nil {
 		return
 	}
-	if c.address.purpose == forOneway {
-		c.awaitPeerClose(readEnded)
-	} else {
-		closesWithin(readEnded, c.client.config.SendTimeout)
+	timeout := c.client.config.SendTimeout
+	c.blockedSince.Store(monotime.Now())
+	for {
+		select {
+		case <-readEnded:
+			return
+		case <-time.After(timeout):
+		}
+		if !c.unacked.used() || !c.keepsWaiting(timeout) {
+			return
+		}
+		c.stalled.Store(true)
 	}
 }
 

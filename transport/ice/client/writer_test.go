@@ -65,7 +65,7 @@ func TestFlushWritesWithoutWriterGoroutine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := st.client.dial(addresses[0].with(forOneway)) // does not start the writer
+	conn, err := st.client.dial(addresses[0]) // does not start the writer
 	if err != nil {
 		t.Fatal(err)
 	}
