@@ -60,13 +60,67 @@ func (m visibleMetrics) Gather() ([]*dto.MetricFamily, error) {
 	if m.permissions == nil {
 		return families, err
 	}
-	hidden := func(l *dto.LabelPair) bool {
-		return (l.GetName() == "topic" || l.GetName() == "target") && !m.permissions.Allows(access.See, l.GetValue())
-	}
 	for _, f := range families {
-		f.Metric = slices.DeleteFunc(f.Metric, func(s *dto.Metric) bool { return slices.ContainsFunc(s.Label, hidden) })
+		var nameless []*dto.Metric
+		if slices.Contains(alertGauges, f.GetName()) {
+			nameless = m.mergeHidden(f.Metric)
+			f.Metric = slices.DeleteFunc(f.Metric, isNameless)
+		}
+		f.Metric = append(slices.DeleteFunc(f.Metric, m.hides), nameless...)
 	}
 	return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return len(f.Metric) == 0 }), err
+}
+
+// alertGauges are the metrics by topic that the alert rules read. Their hidden series remain without names.
+var alertGauges = []string{"floe_link_state", "floe_subscriber_oldest_seconds", "floe_subscriber_state"}
+
+func (m visibleMetrics) hides(s *dto.Metric) bool {
+	return slices.ContainsFunc(s.Label, func(l *dto.LabelPair) bool {
+		namesTopic := l.GetName() == "topic" || l.GetName() == "target"
+		return namesTopic && !m.permissions.Allows(access.See, l.GetValue())
+	})
+}
+
+// mergeHidden returns one nameless series for each state, with the maximum of the hidden and nameless series.
+func (m visibleMetrics) mergeHidden(series []*dto.Metric) (merged []*dto.Metric) {
+	byState := map[string]*dto.Gauge{}
+	for _, s := range series {
+		if !m.hides(s) && !isNameless(s) {
+			continue
+		}
+		state := labelValue(s, "state")
+		gauge := byState[state]
+		if gauge == nil {
+			gauge = new(dto.Gauge)
+			byState[state] = gauge
+			merged = append(merged, &dto.Metric{Label: withoutNames(s.Label), Gauge: gauge})
+		}
+		gauge.Value = new(max(gauge.GetValue(), s.GetGauge().GetValue()))
+	}
+	return merged
+}
+
+// isNameless reports whether a series stands for the receivers that have no series of their own.
+func isNameless(s *dto.Metric) bool { return labelValue(s, "topic") == "" }
+
+// withoutNames returns a copy of labels in which only the state has a value.
+func withoutNames(labels []*dto.LabelPair) []*dto.LabelPair {
+	blank := slices.Clone(labels)
+	for i, l := range labels {
+		if l.GetName() != "state" {
+			blank[i] = &dto.LabelPair{Name: l.Name, Value: new("")}
+		}
+	}
+	return blank
+}
+
+func labelValue(s *dto.Metric, name string) string {
+	for _, l := range s.Label {
+		if l.GetName() == name {
+			return l.GetValue()
+		}
+	}
+	return ""
 }
 
 // scrapeLog receives promhttp's errors.

@@ -97,6 +97,41 @@ func TestMetricsUnderAGrantNameOnlyVisibleTopics(t *testing.T) {
 	}
 }
 
+func TestHiddenSeriesThatAlertsReadRemainWithoutNames(t *testing.T) {
+	gauge := func(name string, labels ...string) *prometheus.GaugeVec {
+		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name}, labels)
+	}
+	states := gauge("floe_subscriber_state", "topic", "subscriber", "state")
+	states.WithLabelValues("a", "s", "removing").Set(1)
+	states.WithLabelValues("secret", "s1", "retrying").Set(1)
+	states.WithLabelValues("secret", "s2", "retrying").Set(1)
+	states.WithLabelValues("secret", "s3", "idle").Set(1)
+	states.WithLabelValues("", "", "idle").Set(7)
+	ages := gauge("floe_subscriber_oldest_seconds", "topic", "subscriber")
+	ages.WithLabelValues("secret", "s1").Set(20)
+	ages.WithLabelValues("secret", "s2").Set(15)
+	links := gauge("floe_link_state", "topic", "target", "state")
+	links.WithLabelValues("a", "east/secret", "retrying").Set(1)
+	s := New(Config{Group: readerGroup(t), Nodes: stubNodes{}, Collectors: []prometheus.Collector{states, ages, links}})
+
+	var got []string
+	for line := range strings.SplitSeq(bodyFor(s, "team", "/metrics"), "\n") {
+		if strings.HasPrefix(line, "floe_") {
+			got = append(got, line)
+		}
+	}
+	want := []string{
+		`floe_link_state{state="retrying",target="",topic=""} 1`,
+		`floe_subscriber_oldest_seconds{subscriber="",topic=""} 20`,
+		`floe_subscriber_state{state="removing",subscriber="s",topic="a"} 1`,
+		`floe_subscriber_state{state="idle",subscriber="",topic=""} 7`,
+		`floe_subscriber_state{state="retrying",subscriber="",topic=""} 1`,
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
 func TestTLSAloneTurnsAuthenticationOn(t *testing.T) {
 	s := New(Config{Group: readOnlyGroup(), Nodes: stubNodes{}, TLS: new(tls.Config)})
 	if got := bodyFor(s, "", "/v1/topics"); !strings.Contains(got, "or a certificate") {
