@@ -46,7 +46,8 @@ type Store struct {
 	health *Health
 	db     Backend
 	onVote func(term uint64) error
-	commit atomic.Uint64 // staged commit index, written with the next append
+	commit atomic.Uint64         // staged commit index, written with the next append
+	sizes  atomic.Pointer[Sizes] // as of the last write
 
 	// writing is the lock behind lockEntries. It is a channel because waiting for a mutex stops virtual time in tests.
 	writing chan struct{}
@@ -85,6 +86,7 @@ func Open(dir string, cfg Config) (*Store, error) {
 		return nil, errors.Join(cause(err), s.Close())
 	}
 	s.commit.Store(commit)
+	s.measure()
 	if err := SyncDir(dir); err != nil {
 		return nil, errors.Join(err, s.Close()) // closing releases the file lock for a retry
 	}
@@ -172,7 +174,7 @@ func (s *Store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l})
 func (s *Store) StoreLogs(logs []*raft.Log) error {
 	defer s.lockEntries()()
 	return s.do("append", func() error {
-		return s.wrap(s.db.StoreLogs(withTrailers(logs, s.commit.Load())))
+		return s.finishWrite(s.db.StoreLogs(withTrailers(logs, s.commit.Load())))
 	})
 }
 
@@ -184,13 +186,13 @@ func (s *Store) Replace(index uint64, data []byte) error {
 		return err
 	}
 	l.Data = data
-	return s.do("replace", func() error { return s.wrap(s.db.StoreLogs(withTrailers([]*raft.Log{&l}, commit))) })
+	return s.do("replace", func() error { return s.finishWrite(s.db.StoreLogs(withTrailers([]*raft.Log{&l}, commit))) })
 }
 
 // DeleteRange deletes the entries from lo to hi, both included.
 func (s *Store) DeleteRange(lo, hi uint64) error {
 	defer s.lockEntries()()
-	return s.do("delete log entries", func() error { return s.wrap(s.db.DeleteRange(lo, hi)) })
+	return s.do("delete log entries", func() error { return s.finishWrite(s.db.DeleteRange(lo, hi)) })
 }
 
 // StageCommitIndex sets the commit index to write with the next append. It ignores an index below the staged one.
@@ -217,7 +219,7 @@ func (s *Store) GetCommitIndex() (uint64, error) {
 
 // Set durably stores value under key.
 func (s *Store) Set(key, value []byte) error {
-	return s.do("store value", func() error { return s.wrap(s.db.Set(key, encodeValue(key, value))) })
+	return s.do("store value", func() error { return s.finishWrite(s.db.Set(key, encodeValue(key, value))) })
 }
 
 // Get reads and verifies the value under key. If there is none, it returns raftboltdb.ErrKeyNotFound unwrapped, because
@@ -260,9 +262,10 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// wrap adds the file's path to a database error.
-func (s *Store) wrap(err error) error {
+// finishWrite takes the result of a write. It updates the statistics, or adds the file's path to the error.
+func (s *Store) finishWrite(err error) error {
 	if err == nil {
+		s.measure()
 		return nil
 	}
 	return fmt.Errorf("%s: %w", s.path, err)
@@ -284,12 +287,21 @@ type Sizes struct {
 	OpenReads int
 }
 
-// Sizes returns the current statistics.
+// Sizes returns the statistics as of the last write, so it does not wait for the disk.
 func (s *Store) Sizes() (Sizes, error) {
+	z := s.sizes.Load()
+	if z == nil {
+		return Sizes{}, fmt.Errorf("the size of %s is unknown", s.path)
+	}
+	return *z, nil
+}
+
+// measure updates the result of Sizes, unless the file cannot be examined.
+func (s *Store) measure() {
 	var z Sizes
 	info, err := os.Stat(s.path)
 	if err != nil {
-		return z, err
+		return
 	}
 	z.FileBytes = info.Size()
 	if b, ok := s.db.(statsBackend); ok {
@@ -297,7 +309,7 @@ func (s *Store) Sizes() (Sizes, error) {
 		z.FreePages, z.PendingPages, z.FreeBytes = st.FreePageN, st.PendingPageN, int64(st.FreeAlloc)
 		z.Writes, z.WriteTime, z.OpenReads = uint64(st.TxStats.GetWrite()), st.TxStats.GetWriteTime(), st.OpenTxN
 	}
-	return z, nil
+	s.sizes.Store(&z)
 }
 
 // Backend is the database underneath a Store. Tests replace it with one from package faulty, to inject errors, delays
@@ -335,7 +347,7 @@ func (s *Store) SaveCommitIndex(index uint64) error {
 		return err
 	}
 	return s.do("store commit index", func() error {
-		return s.wrap(s.db.StoreLogs(withTrailers([]*raft.Log{&l}, s.commit.Load())))
+		return s.finishWrite(s.db.StoreLogs(withTrailers([]*raft.Log{&l}, s.commit.Load())))
 	})
 }
 

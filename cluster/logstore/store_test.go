@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"errors"
+	"os"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -114,6 +115,21 @@ func TestDeleteRangeAndSizes(t *testing.T) {
 	z, err := s.Sizes()
 	if err != nil || z.FileBytes == 0 || z.FreePages+z.PendingPages == 0 {
 		t.Errorf("got %+v, %v, want free pages", z, err)
+	}
+}
+
+func TestSizesDoesNotAccessTheDisk(t *testing.T) {
+	s := open(t, t.TempDir(), Config{})
+	mustStore(t, s, entries(1, 2000))
+	info, err := os.Stat(s.Path())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(s.Path()); err != nil {
+		t.Fatal(err)
+	}
+	if z, err := s.Sizes(); err != nil || z.FileBytes != info.Size() {
+		t.Errorf("got %+v, %v, want %d bytes", z, err, info.Size())
 	}
 }
 
