@@ -112,7 +112,7 @@ type interest struct {
 	remote map[topics.ID][]*outlet
 }
 
-type counts struct{ offered, delivered, dropped, between, withoutTopic atomic.Uint64 }
+type counts struct{ offered, delivered, dropped, removed, between, withoutTopic atomic.Uint64 }
 
 // Stats holds the counters since this node started. An event counts once for each native subscriber of this node.
 type Stats struct {
@@ -127,6 +127,8 @@ type Stats struct {
 	Subscriptions int
 	// PublishedWithoutTopic counts the events published through this node on subjects that name no topic.
 	PublishedWithoutTopic uint64
+	// Removed is the part of Dropped that subscribers left behind, unless they were disconnected for being too slow.
+	Removed uint64
 }
 
 // New returns a Native without subscribers. Register it as a tap of the hub, pass the streams that other nodes open to
@@ -298,8 +300,9 @@ func (n *Native) Stats() Stats {
 	s := Stats{
 		Offered: n.counts.offered.Load(), Delivered: n.counts.delivered.Load(), Dropped: n.counts.dropped.Load(),
 		Subscribers: len(n.local), Topics: len(n.wants.Load().local), DroppedBetween: n.counts.between.Load(),
-		PublishedWithoutTopic: n.counts.withoutTopic.Load(),
+		PublishedWithoutTopic: n.counts.withoutTopic.Load(), Removed: n.counts.removed.Load(),
 	}
+	s.Dropped += s.Removed
 	for sub := range n.local {
 		s.Queued += sub.queue.len()
 	}

@@ -37,9 +37,10 @@ type item struct {
 
 // queue is a [delivery.Queue] with a single reader. It counts drops so that they can be reported to the reader.
 type queue struct {
-	wake        wake.Signal
-	totalMissed *atomic.Uint64
-	identity    atomic.Pointer[identity] // nil until the client is known
+	wake         wake.Signal
+	totalMissed  *atomic.Uint64
+	totalRemoved *atomic.Uint64           // counts what a departed reader left behind; may equal totalMissed
+	identity     atomic.Pointer[identity] // nil until the client is known
 
 	mu       sync.Mutex
 	events   *delivery.Queue
@@ -53,6 +54,7 @@ type queue struct {
 	noted    uint64 // total number of events dropped elsewhere
 	stopped  bool   // new events are ignored
 	closed   bool
+	tooSlow  bool // this node disconnects the reader for not reading
 	// byTopic holds a subscriber's counters by the low topicBits of the id. It is nil in a queue for another node.
 	byTopic map[topics.ID]*tally
 	// untallied counts drops from the spool, whose topics are not known.
@@ -65,9 +67,10 @@ type tally struct {
 	put, taken, dropped uint64
 }
 
-// newQueue returns a queue that the budget attributes to owner. Its drops are added to missed. n.mu must be held.
+// newQueue returns a queue that the budget attributes to owner. Its drops are added to missed, except for the events
+// that a subscriber leaves behind. n.mu must be held.
 func (n *Native) newQueue(owner delivery.Owner, missed *atomic.Uint64) *queue {
-	q := &queue{wake: wake.NewSignal(), totalMissed: missed}
+	q := &queue{wake: wake.NewSignal(), totalMissed: missed, totalRemoved: missed}
 	changed := owner.Changed
 	owner.Lock, owner.Changed = &q.mu, func() {
 		q.note(0, "")
@@ -83,12 +86,13 @@ func (n *Native) newQueue(owner delivery.Owner, missed *atomic.Uint64) *queue {
 	}
 	if owner.Kind == "stream" {
 		owner.Client = q.client
+		q.totalRemoved = &n.counts.removed
 	}
 	q.events = n.budget.NewQueue(n.limits, owner)
 	return q
 }
 
-// put adds an event. An event that arrives after close counts as missed; this happens if a publisher looked up the
+// put adds an event. An event that arrives after close counts as dropped; this happens if a publisher looked up the
 // subscriber just before it closed.
 func (q *queue) put(i item, now int64) {
 	q.mu.Lock()
@@ -104,7 +108,7 @@ func (q *queue) offer(i item, tag uint64, now int64) pressure {
 		return pressure{stalled: true}
 	}
 	if q.closed {
-		q.totalMissed.Add(uint64(ev.Count()))
+		q.countAbandoned(ev.Count())
 		return pressure{stalled: true}
 	}
 	if q.byTopic != nil {
@@ -170,14 +174,24 @@ func (q *queue) exhausted() bool {
 		q.dropped == q.events.Counts().Dropped[delivery.QueueFull]
 }
 
-// close closes the queue and counts the queued events as missed.
+// close closes the queue and counts the queued events as dropped.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.countDrops()
-	q.totalMissed.Add(uint64(q.events.Waiting()))
+	q.countAbandoned(q.events.Waiting())
 	q.events.Close(delivery.Removed)
 	q.closed, q.taken = true, 0
+}
+
+// countAbandoned counts events that are dropped because the queue is closed. They count as an overflow only if the
+// reader was too slow. q.mu must be held.
+func (q *queue) countAbandoned(events int) {
+	if q.tooSlow {
+		q.totalMissed.Add(uint64(events))
+		return
+	}
+	q.totalRemoved.Add(uint64(events))
 }
 
 // note wakes the reader, and gives it a number of events dropped elsewhere or the reason for a gap of unknown size.

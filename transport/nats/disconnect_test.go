@@ -12,19 +12,20 @@ import (
 
 func TestBacklogIsReportedIfTheServerDisconnects(t *testing.T) {
 	for name, tt := range map[string]struct {
-		sendTimeout        time.Duration
-		end                func(*node, *client)
-		problems, warnings int
+		sendTimeout time.Duration
+		end         func(*node, *client)
+		warnings    int
+		overflow    bool // the backlog counts as queue_full instead of removed
 	}{
-		"send timeout": {time.Minute, func(*node, *client) {}, 1, 0},
-		"stale":        {time.Hour, func(*node, *client) {}, 1, 0},
-		"client left":  {time.Minute, func(_ *node, c *client) { c.Close() }, 0, 0},
-		"half closed":  {time.Minute, func(_ *node, c *client) { c.Conn.(*memnet.Conn).CloseWrite() }, 0, 0},
+		"send timeout": {time.Minute, func(*node, *client) {}, 1, true},
+		"stale":        {time.Hour, func(*node, *client) {}, 1, true},
+		"client left":  {time.Minute, func(_ *node, c *client) { c.Close() }, 0, false},
+		"half closed":  {time.Minute, func(_ *node, c *client) { c.Conn.(*memnet.Conn).CloseWrite() }, 0, false},
 		"operator": {time.Minute, func(n *node, _ *client) {
 			for _, c := range n.server.Clients() {
 				c.Disconnect()
 			}
-		}, 0, 1},
+		}, 1, false},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			n := start(t, fsm.Version4, tt.sendTimeout)
@@ -35,8 +36,16 @@ func TestBacklogIsReportedIfTheServerDisconnects(t *testing.T) {
 			time.Sleep(4 * pingInterval)
 			problems, warnings := n.hub.Problems(), n.hub.Warnings()
 			named := strings.Count(fmt.Sprint(problems, warnings), `"slow" at`)
-			if len(problems) != tt.problems || len(warnings) != tt.warnings || named != tt.problems+tt.warnings {
+			if len(problems) > 0 || len(warnings) != tt.warnings || named != tt.warnings {
 				t.Errorf("problems %q, warnings %q", problems, warnings)
+			}
+			stats := n.server.config.Native.Stats()
+			wantRemoved := stats.Dropped
+			if tt.overflow {
+				wantRemoved = 0
+			}
+			if stats.Dropped == 0 || stats.Removed != wantRemoved {
+				t.Errorf("%d of %d dropped events count as removed, want %d", stats.Removed, stats.Dropped, wantRemoved)
 			}
 		})
 	}
