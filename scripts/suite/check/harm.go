@@ -138,6 +138,7 @@ var reportingPeriods = map[string]time.Duration{
 	"queued events were dropped":      lossShown,
 	refusalText:                       lossShown,
 	"manifest could not be used":      lossShown,
+	"returned with an empty":          lossShown,
 	"are set aside in":                365 * 24 * time.Hour, // until an operator deletes the files
 	"publish was refused":             time.Minute,
 	"publishes were refused":          time.Minute,

@@ -33,6 +33,23 @@ func TestMemberThatReturnsEmptyLeavesAWarningAboutItsEvents(t *testing.T) {
 	})
 }
 
+func TestMemberThatReturnsEmptyIsAProblemOnlyIfItHeldDurableEvents(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		for durable := range 2 {
+			a := New(w.a.service.config)
+			a.remember(report{Handover: api.Handover{Node: "b", Remaining: 3, Durable: durable}})
+			a.remember(report{Handover: api.Handover{Node: "b"}, EmptyRun: "second"})
+			if len(a.Problems()) != durable || len(a.Warnings()) != 1-durable {
+				t.Errorf("%d durable events: problems %q, warnings %q", durable, a.Problems(), a.Warnings())
+			}
+			time.Sleep(warningTime + time.Second)
+			if got := a.Problems(); got != nil {
+				t.Errorf("the report does not end: %q", got)
+			}
+		}
+	})
+}
+
 func TestRemedyDependsOnWhetherTheEmptiedMemberIsAReplica(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.view.Members = []fsm.Member{{ID: "a"}, {ID: "b"}}

@@ -95,7 +95,7 @@ type Service struct {
 	progress api.Handover // of this node; own fills in the rest
 	followed bool         // a client was told that this node has a backlog
 	records  map[string]*record
-	emptied  map[string]time.Time // the warnings of noteEmptied
+	emptied  map[emptiedNote]time.Time // see noteEmptied
 	// unreported lists the former members of NoteRemoval.
 	unreported []string
 }
@@ -105,7 +105,7 @@ func New(c Config) *Service {
 	o := newOrder(c)
 	s := &Service{
 		config: c, order: o, taker: newTaker(c, o), progress: api.Handover{State: api.HandoverIdle},
-		records: map[string]*record{}, emptied: map[string]time.Time{},
+		records: map[string]*record{}, emptied: map[emptiedNote]time.Time{},
 	}
 	if c.NoState && s.own().Remaining == 0 {
 		s.emptyRun = rand.Text()

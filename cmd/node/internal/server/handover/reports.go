@@ -2,7 +2,6 @@ package handover
 
 import (
 	"context"
-	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -165,8 +164,7 @@ func (s *Service) Warnings() (warnings []string) {
 			warnings = append(warnings, r.report().Warnings()...)
 		}
 	}
-	maps.DeleteFunc(s.emptied, func(_ string, at time.Time) bool { return time.Since(at) > warningTime })
-	warnings = slices.AppendSeq(warnings, maps.Keys(s.emptied))
+	warnings = append(warnings, s.recentlyEmptied(false)...)
 	slices.Sort(warnings)
 	return warnings
 }

@@ -44,6 +44,7 @@ func (s *Service) Problems() (problems []string) {
 		problems = append(problems, fmt.Sprintf("node %s was removed while it was down, and may hold durable events; "+
 			"start it on its data to hand them over; `floe remove %[1]s --force` gives them up", node))
 	}
+	problems = append(problems, s.recentlyEmptied(true)...)
 	slices.Sort(problems)
 	return problems
 }
@@ -60,7 +61,24 @@ func (s *Service) NoteRemoval(ctx context.Context, node string) {
 	s.unreported = append(s.unreported, node)
 }
 
-// noteEmptied warns of what a node held before it returned without its data. s.mu must be held.
+// emptiedNote is the status line about a node that returned without its data. Durable events make it a problem.
+type emptiedNote struct {
+	text    string
+	durable bool
+}
+
+// recentlyEmptied returns the notes of the last warningTime, either with or without durable events. s.mu must be held.
+func (s *Service) recentlyEmptied(durable bool) (texts []string) {
+	maps.DeleteFunc(s.emptied, func(_ emptiedNote, at time.Time) bool { return time.Since(at) > warningTime })
+	for note := range s.emptied {
+		if note.durable == durable {
+			texts = append(texts, note.text)
+		}
+	}
+	return texts
+}
+
+// noteEmptied records what a node held before it returned without its data. s.mu must be held.
 func (s *Service) noteEmptied(old *record) {
 	if old.Remaining == 0 || old.NoSpool {
 		return
@@ -71,7 +89,7 @@ func (s *Service) noteEmptied(old *record) {
 	}
 	text := fmt.Sprintf("node %s has returned with an empty directory, and its former one held %s (%d durable); "+
 		"if that still exists, %s", old.Node, api.Plural(old.Remaining, "queued event"), old.Durable, remedy)
-	s.emptied[text] = time.Now()
+	s.emptied[emptiedNote{text: text, durable: old.Durable > 0}] = time.Now()
 	s.config.Log.Warn("a node has returned without its queued events", "what", text)
 }
 
