@@ -38,7 +38,7 @@ func (n *Node) Join(ctx context.Context, address, from string) error {
 			return nil
 		}
 		if !wake.On(ctx, changed, self, elected) {
-			reason := cmp.Or(strings.Join(n.recordedProblems(), "; "), err.Error())
+			reason := cmp.Or(strings.Join(n.recordedFindings().Problems(), "; "), err.Error())
 			return fmt.Errorf("accepted, but not caught up yet (%s); the node keeps trying: %w", reason, ctx.Err())
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/finding"
 	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/membership"
@@ -100,7 +101,7 @@ func (n *Node) hello() discovery.Hello {
 		Address:     n.self.Address, Uptime: time.Since(n.self.Started).Milliseconds(), Program: n.cfg.Program,
 		Supports: fsm.ProgramVersion, Expect: n.cfg.BootstrapExpect, Draining: n.Draining(), Election: n.self.Election,
 		Role: n.role(), Leader: leader, Term: term, Applied: n.state.View().Index, VoteTerm: id.VoteTerm,
-		Problems: n.recordedProblems(), Addresses: n.peers.VoterAddresses(), Marks: n.marks.List(),
+		Problems: n.recordedFindings().Problems(), Addresses: n.peers.VoterAddresses(), Marks: n.marks.List(),
 		Full: n.health.Space.Full.Load(), Halted: n.state.Halted() != nil, Unverified: !n.peers.Verified(),
 		Backup:    n.fromBackup(),
 		Kept:      n.joiner.Kept(),
@@ -182,16 +183,22 @@ func (n *Node) Status(ctx context.Context) Status {
 
 // Problems returns human-readable descriptions of what is wrong with this node. It contacts no other node.
 func (n *Node) Problems() []string {
-	all := n.recordedProblems()
-	if err := cmp.Or(n.checkFollowing(), n.peers.Pace.Slow()); err != nil && len(all) == 0 {
-		all = append(all, "not ready: "+err.Error())
-	}
-	all = append(all, n.shrinkProblems()...)
-	return append(all, n.restoreProblems()...)
+	return append([]string{}, n.Findings().Problems()...) // an empty list must not become null in JSON
 }
 
-// recordedProblems returns the problems that the background loops have set, sorted by key.
-func (n *Node) recordedProblems() []string {
+// Findings returns the texts of [Node.Problems] with their codes.
+func (n *Node) Findings() finding.List {
+	all := n.recordedFindings()
+	if err := cmp.Or(n.checkFollowing(), n.peers.Pace.Slow()); err != nil && len(all) == 0 {
+		all.Add(finding.Node, "not ready: "+err.Error())
+	}
+	all.Add(finding.Membership, n.shrinkProblems()...)
+	all.Add(finding.Membership, n.restoreProblems()...)
+	return all
+}
+
+// recordedFindings returns the problems that the background loops have set, sorted by key.
+func (n *Node) recordedFindings() finding.List {
 	impaired, texts := n.impairment(), n.problems.Texts()
 	if n.LeaderID() != "" { // elected since the problem was set
 		delete(texts, "leader")
@@ -201,9 +208,13 @@ func (n *Node) recordedProblems() []string {
 	if text := n.peers.DisplacedMajority(); text != "" {
 		texts["displaced"] = text
 	}
-	all := make([]string, 0, len(texts))
+	var all finding.List
 	for _, key := range slices.Sorted(maps.Keys(texts)) {
-		all = append(all, texts[key])
+		code := finding.Node
+		if key == "displaced" || key == "recovered" {
+			code = finding.Membership
+		}
+		all.Add(code, texts[key])
 	}
 	return all
 }
@@ -359,7 +370,7 @@ func (n *Node) Figures() Figures {
 	}
 	if d := n.dir.Disk(); d != nil {
 		f.Stalled, f.Failed = d.Health.Stalled(), d.Health.Err() != nil
-		if sizes, err := d.Store.Sizes(); err == nil { // the file is briefly missing while the node joins
+		if sizes, err := d.Store.Sizes(); err == nil {
 			f.Sizes = sizes
 		}
 	}

@@ -15,7 +15,7 @@ import (
 const (
 	state = " fsm topics/... routing/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
-	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/atomicfile cluster/wake cluster/presence transport/clients transport/resolve transport/standing "
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/atomicfile cluster/finding cluster/wake cluster/presence transport/clients transport/resolve transport/standing "
 )
 
 // allowed lists the packages of this module that product code may import. A package
@@ -23,7 +23,7 @@ const (
 // Imports point one way: cmd/node, transport, cluster, fsm, then topics and routing.
 var allowed = map[string]string{
 	"cmd/node":          "cmd/node/internal/...",
-	"cmd/node/internal": state + "cluster cluster/atomicfile cluster/datadir cluster/logstore cluster/wake cluster/presence transport/... cmd/node/internal/...",
+	"cmd/node/internal": state + "cluster cluster/atomicfile cluster/datadir cluster/finding cluster/logstore cluster/wake cluster/presence transport/... cmd/node/internal/...",
 
 	"cmd/node/internal/cli/clitest": "cmd/node/internal/cli/command transport/... scripts/floetest/...", // only tests import it
 
@@ -55,9 +55,10 @@ var allowed = map[string]string{
 	"transport/internal/auth":    "fsm topics/access transport/certs",
 	"transport/internal/proxies": "transport/ice/proto",
 
-	"cluster":             "fsm cluster/atomicfile cluster/datadir cluster/logstore cluster/wake cluster/internal/...",
+	"cluster":             "fsm cluster/atomicfile cluster/datadir cluster/finding cluster/logstore cluster/wake cluster/internal/...",
 	"cluster/clustertest": "cluster cluster/logstore/...",
 	"cluster/datadir":     "cluster/atomicfile",
+	"cluster/finding":     "",
 	"cluster/logstore":    "cluster/atomicfile cluster/datadir cluster/logstore cluster/wake cluster/internal/advice cluster/internal/owner",
 
 	"cluster/internal/raftnet/rafttest": "fsm cluster/internal/raftnet scripts/floetest/memnet", // only tests import it

@@ -134,7 +134,7 @@ func checkReleased(t *testing.T, b *Budget) {
 func checkProblem(t *testing.T, b *Budget, want string) {
 	t.Helper()
 	eventually(t, "a problem contains "+want, func() bool {
-		lost, _ := b.losses.describe("")
+		lost := append(b.losses.describe("").Problems(), b.health.setAsideProblems()...)
 		return strings.Contains(strings.Join(append(lost, b.health.problems()...), "\n"), want)
 	})
 }

@@ -131,10 +131,8 @@ func (h *Hub) countReachable() (ok, failed int) {
 	return ok, failed
 }
 
-// Problems returns human-readable descriptions of external links that are down, spool failures, dropped events and a
-// suspected partition of this node.
-func (h *Hub) Problems() []string {
-	problems := slices.Concat(h.downLinks(), h.durableProblems(), h.copyProblems(), h.budget.health.problems())
+// partitionProblems reports a suspected partition of this node.
+func (h *Hub) partitionProblems() (problems []string) {
 	h.reaper.mu.Lock()
 	partitioned := h.reaper.partitioned
 	h.reaper.mu.Unlock()

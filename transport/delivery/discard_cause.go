@@ -62,8 +62,10 @@ func (h *Hub) reportDiscards() {
 			from.kind = "link"
 		}
 		cause, requested := past.cause(d)
+		// An ordinary subscriber subscribes again when it returns, but nothing brings a link back.
+		routine := !d.Durable && !past.isLink(d)
 		h.budget.losses.report(h.log, loss{
-			kind: lostWithReceiver, from: from, events: d.Events, cause: cause, harmless: requested || !d.Durable,
+			kind: lostWithReceiver, from: from, events: d.Events, cause: cause, harmless: requested || routine,
 		})
 	}
 }

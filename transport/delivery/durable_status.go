@@ -64,12 +64,12 @@ func (a ailment) String() string {
 
 var uuid = regexp.MustCompile(`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
 
-// Warnings describes the durable subscribers whose events wait, but are not harmed yet. Those texts have no counts or
-// times, so that those of several nodes can be merged. It also lists the discarded backlogs that are no problem.
-func (h *Hub) Warnings() []string {
+// waitingWarnings describes the durable subscribers whose events wait, but are not harmed yet. The texts have no counts
+// or times, so that the warnings of several nodes can be merged.
+func waitingWarnings(ailments []ailment) []string {
 	var warnings, collections []string
 	random := map[string][]string{} // by topic
-	for _, a := range h.ailments() {
+	for _, a := range ailments {
 		switch {
 		case a.condition == absent && uuid.MatchString(a.label()):
 			random[a.name] = append(random[a.name], a.label())
@@ -82,24 +82,27 @@ func (h *Hub) Warnings() []string {
 			"(%d, such as %q); a program that returns with a new UUID does not get them: give it a stable identity, and remove "+
 			"the old ones with floe unsubscribe", topic, len(names), names[0]))
 	}
-	_, discarded := h.recentLosses()
-	return slices.Concat(discarded, shorten(warnings, "durable subscribers do not take their events"), shorten(collections, "topics do so"))
+	return slices.Concat(shorten(warnings, "durable subscribers do not take their events"), shorten(collections, "topics do so"))
 }
 
-// durableProblems describes the harm to the events of durable topics.
-func (h *Hub) durableProblems() []string {
-	var heldUp, files []string
-	for _, a := range h.ailments() {
+// stuckProblems describes the durable subscribers that keep failing on one event.
+func stuckProblems(ailments []ailment) []string {
+	var heldUp []string
+	for _, a := range ailments {
 		if a.condition == stuck {
 			heldUp = append(heldUp, a.String())
 		}
 	}
+	return shorten(heldUp, "subscribers keep failing on an event")
+}
+
+// failedProblems describes the events that await a replay.
+func (h *Hub) failedProblems() []string {
+	var files []string
 	for _, f := range h.budget.failed.Files() {
 		files = append(files, h.describeFailed(f))
 	}
-	lost, _ := h.recentLosses()
-	return slices.Concat(h.spoolProblems(), lost, shorten(heldUp, "subscribers keep failing on an event"),
-		shorten(files, "files with failed events are set aside in that directory; see floe failed list"))
+	return shorten(files, "files with failed events are set aside in that directory; see floe failed list")
 }
 
 // spoolProblems explains why durable topics refuse events for lack of a spool or of space in it.

@@ -104,8 +104,7 @@ func (h *health) setAsideProblems() (problems []string) {
 	return problems
 }
 
-func (h *health) problems() []string {
-	problems := h.setAsideProblems()
+func (h *health) problems() (problems []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if time.Since(h.failure.at) < failureShown {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/finding"
 	"floe/transport/seldom"
 )
 
@@ -40,8 +41,10 @@ type loss struct {
 	from   party
 	events int
 	cause  string
-	// harmless makes it a warning instead of a problem. For durable events, only a requested removal is harmless.
+	// harmless makes it a warning instead of a problem. For durable events and links, only a requested removal is harmless.
 	harmless bool
+	// lasting keeps it in the status beyond lossShown, until this process ends.
+	lasting bool
 }
 
 // losses reports lost events in the log and the status. Each acknowledged durable event that is not delivered, handed
@@ -175,7 +178,7 @@ func (all *losses) logRefusal(log hclog.Logger, s *lossSeries) {
 func (all *losses) prune() {
 	recent := map[lossKey]*lossSeries{}
 	for key, s := range all.series {
-		if time.Since(s.at) < lossShown {
+		if s.latest.lasting || time.Since(s.at) < lossShown {
 			recent[key] = s
 		}
 	}
@@ -183,7 +186,7 @@ func (all *losses) prune() {
 }
 
 // describe returns the status lines of the node with that id.
-func (all *losses) describe(node string) (problems, warnings []string) {
+func (all *losses) describe(node string) (found finding.List) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.prune()
@@ -191,16 +194,18 @@ func (all *losses) describe(node string) (problems, warnings []string) {
 	for key, s := range all.series {
 		switch {
 		case key.harmless:
-			warnings = append(warnings, s.describe(node))
+			found.Add(finding.Discarded, s.describe(node))
+		case key.kind == lostSpool:
+			found.Add(finding.EventsStranded, s.describe(node))
 		case key.kind == lostByRefusal:
 			refusals = append(refusals, s.describe(node))
 		default:
-			problems = append(problems, s.describe(node))
+			found.Add(finding.EventsLost, s.describe(node))
 		}
 	}
-	slices.Sort(problems)
-	slices.Sort(warnings)
-	return append(problems, shorten(refusals, "subscribers refused and so lost events")...), warnings
+	slices.SortFunc(found, func(a, b finding.Finding) int { return cmp.Compare(a.Text, b.Text) })
+	found.Add(finding.EventsLost, shorten(refusals, "subscribers refused and so lost events")...)
+	return found
 }
 
 func (s *lossSeries) describe(node string) string {
@@ -228,7 +233,8 @@ func (s *lossSeries) describe(node string) string {
 	case lostSpool:
 		return fmt.Sprintf("the spool %s was missing at this node's start at %s, so any durable events in it are not delivered; "+
 			"if its disk is not mounted, drain and stop the node, mount the disk and start the node; "+
-			"if the drain leaves events, first move the directory aside for floe salvage", l.cause, at)
+			"if the drain leaves events, first move the directory aside for floe salvage; "+
+			"if the disk is lost, a restart at least ten minutes after that start ends this report", l.cause, at)
 	case lostWithOthers:
 		return fmt.Sprintf("node %s discarded %s of other backlogs; the log has the causes", node, queued)
 	}
@@ -236,7 +242,7 @@ func (s *lossSeries) describe(node string) string {
 }
 
 // recentLosses returns the status lines for the events that this node has lost.
-func (h *Hub) recentLosses() (problems, warnings []string) {
+func (h *Hub) recentLosses() finding.List {
 	h.reportDiscards()
 	return h.budget.losses.describe(h.config.Node)
 }

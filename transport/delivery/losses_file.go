@@ -83,7 +83,7 @@ func (b *Budget) keepLosses() (stop func()) {
 	}
 	warn(b.losses.load(path))
 	if dir, vanished := twinned.Vanished(); vanished {
-		b.losses.report(b.config.Log, loss{kind: lostSpool, cause: dir})
+		b.losses.report(b.config.Log, loss{kind: lostSpool, cause: dir, lasting: true})
 		warn(b.losses.save(path))
 	}
 	if twinned.Appeared() && b.losses.withdraw(lossKey{kind: lostSpool}) {

@@ -7,10 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"floe/cluster/finding"
 	"floe/transport/delivery/internal/spool"
 )
 
-func TestDeletedDurableSpoolIsReportedForTenMinutesAcrossRestarts(t *testing.T) {
+func TestDeletedDurableSpoolIsReportedUntilARestartAndForAtLeastTenMinutes(t *testing.T) {
 	withDurableTopic(t, func(t *testing.T, run *durableRun) {
 		data := t.TempDir()
 		dir := filepath.Join(data, "spool")
@@ -21,7 +22,7 @@ func TestDeletedDurableSpoolIsReportedForTenMinutesAcrossRestarts(t *testing.T) 
 				os.RemoveAll(dir)
 			}
 			run.syncedRun = startOn(t, run.g, BudgetConfig{DataDir: data, SpoolDir: dir, SpoolBytes: 1 << 20}, spool.Dir(dir))
-			if got, _ := run.recentLosses(); len(got) != want {
+			if got := run.recentLosses().Problems(); len(got) != want {
 				t.Fatalf("%s: %q", when, got)
 			}
 		}
@@ -57,6 +58,12 @@ func TestDeletedDurableSpoolIsReportedForTenMinutesAcrossRestarts(t *testing.T) 
 		restart("the first has ended", false, 1)
 		time.Sleep(lossShown)
 		restart("both have ended", false, 0)
+		restart("deleted again", true, 1)
+		time.Sleep(2 * lossShown)
+		if found := run.Findings(); !found.Has(finding.EventsStranded) {
+			t.Errorf("a spool that is still missing is not reported as stranded: %q", found)
+		}
+		restart("given up", false, 0)
 	})
 }
 
@@ -69,7 +76,8 @@ func TestLossWithAConnectionKeepsItsSeverityAcrossARestart(t *testing.T) {
 				t.Fatal(err)
 			}
 			b.NewQueue(Limits{}, Owner{Kind: "stream"}).ReportDisconnect(events, "closed", expected == (events > 0))
-			problems, warnings := b.losses.describe("n1")
+			found := b.losses.describe("n1")
+			problems, warnings := found.Problems(), found.Warnings()
 			b.Close()
 			if len(problems)+len(warnings) != 1 || expected != (len(warnings) == 1) {
 				t.Errorf("expected %v: problems %q, warnings %q", expected, problems, warnings)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
@@ -124,7 +125,37 @@ func TestLossOfDurableEventsIsAProblemUnlessItWasRequested(t *testing.T) {
 					t.Errorf("%d events are still queued", events)
 				}
 				run.wantStatus(c.problem, c.warning)
+				found := run.Findings()
+				if found.Has(finding.EventsLost) != (c.problem != "") || found.Has(finding.Discarded) != (c.warning != "") {
+					t.Errorf("wrong codes: %q", found)
+				}
 			})
+		})
+	}
+}
+
+func TestRemovalOfAnOrdinaryLinkIsAProblemUnlessItWasRequested(t *testing.T) {
+	target := topics.Identity{Name: "topic.x"}
+	for _, want := range []finding.Code{finding.Discarded, finding.EventsLost} {
+		virtual.Test(t, func(t *testing.T) {
+			g := retryForeverGroup()
+			g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: target}})
+			run := startOn(t, g, syncedConfig(t), crashfs.New())
+			run.publish("a", 0, 3, 8)
+			if want == finding.Discarded {
+				g.Commit(fsm.Unlink{From: "a", Target: target})
+			} else {
+				link := run.receivers()[0]
+				g.Commit(fsm.Reap{Verdicts: []fsm.Verdict{{Topic: link.topic, Identity: target, Serial: link.serial}}})
+			}
+			time.Sleep(5 * time.Second)
+			if found := run.Findings(); len(found) != 1 || found[0].Code != want {
+				t.Errorf("got %q, want %s", found, want)
+			}
+			time.Sleep(lossShown)
+			if found := run.Findings(); len(found) > 0 {
+				t.Errorf("the report does not end: %q", found)
+			}
 		})
 	}
 }
@@ -177,7 +208,7 @@ func TestEveryDiscardIsLoggedAndTheLargestAreListedForAWhile(t *testing.T) {
 		h := start(t, Config{Group: newGroup(), Node: "n1", Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
 		h.discards.add(Discard{Topic: "A", Receiver: "s1", Events: 100, Cause: ErrTopicGone})
 		h.discards.add(Discard{Topic: "A", Receiver: "s2", Events: 200, Cause: ErrTopicGone})
-		h.discards.add(Discard{Topic: "A", Receiver: "l", Link: true, Events: 50, Cause: ErrReceiverGone})
+		h.discards.add(Discard{Topic: "C", Receiver: "l", Link: true, Events: 50, Cause: ErrTopicGone})
 		h.discards.add(Discard{Topic: "B", Events: 1, Cause: crashed.Err, Durable: true})
 		for i := range maxReported {
 			h.discards.add(Discard{Topic: fmt.Sprint(i), Events: 2, Cause: crashed.Err})
@@ -190,7 +221,7 @@ func TestEveryDiscardIsLoggedAndTheLargestAreListedForAWhile(t *testing.T) {
 		got := h.Warnings()
 		for _, want := range []string{
 			`node n1 discarded 300 queued events for subscriber "s1" and others of topic "A" at 2000-01-01T00:00:00Z: the topic was destroyed`,
-			`50 queued events for link "l" of topic "A"`, "4 queued events of other backlogs",
+			`50 queued events for link "l" of topic "C"`, "4 queued events of other backlogs",
 		} {
 			if len(got) != maxReported+1 || !strings.Contains(strings.Join(got, "\n"), want) {
 				t.Errorf("want %q in %q", want, got)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"floe/cluster/finding"
 	"floe/routing/derive"
 	"floe/transport/internal/brief"
 	"floe/transport/nbi/internal/inventory"
@@ -112,8 +113,11 @@ func (s *Sources) Problems() []string {
 }
 
 // Problems describes what an operator should know about the derived routes.
-func Problems(f *derive.Facts) []string {
-	var all, running []string
+func Problems(f *derive.Facts) []string { return Findings(f).Problems() }
+
+// Findings returns the texts of [Problems] with their codes.
+func Findings(f *derive.Facts) (all finding.List) {
+	var running []string
 	for _, x := range f.XApps() {
 		for _, in := range x.Instances {
 			if in.Status == unlisted && !f.Is(xappItem(in.Endpoint()), derive.Withheld) {
@@ -122,7 +126,7 @@ func Problems(f *derive.Facts) []string {
 		}
 	}
 	if len(running) > 0 {
-		all = append(all, "xApps that appmgr no longer lists keep their routes while they are reachable; "+
+		all.Add(finding.RICInventory, "xApps that appmgr no longer lists keep their routes while they are reachable; "+
 			"register them again: "+brief.Join(running, ", "))
 	}
 	var withheld []derive.Item
@@ -132,12 +136,12 @@ func Problems(f *derive.Facts) []string {
 		}
 	}
 	if len(withheld) > 0 {
-		all = append(all, "routes are withheld from what is unlisted and unreachable, until it returns; "+
+		all.Add(finding.AppUnreachable, "routes are withheld from what is unlisted and unreachable, until it returns; "+
 			"if it will not, run floe routes forget HOST:PORT: "+describe(withheld))
 	}
 	// Without a configuration, the platform's routes come from a route file, so omissions are expected.
 	if omitted := f.Omitted(); len(omitted) > 0 && !f.Config().Empty() {
-		all = append(all, "routes are left out: "+brief.Join(omitted, "; "))
+		all.Add(finding.Routes, "routes are left out: "+brief.Join(omitted, "; "))
 	}
 	return all
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/routing/derive"
 	"floe/transport/internal/brief"
@@ -84,18 +85,25 @@ func hasForgottenSubscription(v *fsm.View, a fsm.App) bool {
 }
 
 // Warnings describes states that an operator may have intended, but should know about.
-func (m *Manager) Warnings() (all []string) {
+func (m *Manager) Warnings() []string { return m.codedWarnings().Warnings() }
+
+// Findings returns the texts of [Manager.Problems] and [Manager.Warnings] with their codes.
+func (m *Manager) Findings() finding.List {
+	return append(finding.Of(finding.AppUnreachable, m.Problems()...), m.codedWarnings()...)
+}
+
+func (m *Manager) codedWarnings() (all finding.List) {
 	v := m.cfg.Group.View()
 	if v.Distribution.Copy {
-		return []string{"this cluster is a restored copy whose original may still run, so it is in standby and sends no " +
-			"route tables and no events to Ice subscribers or links; to take over, stop the original and run floe routes standby off"}
+		return finding.Of(finding.Standby, "this cluster is a restored copy whose original may still run, so it is in standby and sends no "+
+			"route tables and no events to Ice subscribers or links; to take over, stop the original and run floe routes standby off")
 	}
 	if m.inStandby() {
-		return []string{"the route manager is in standby and sends no tables; " +
-			"check them with floe routes compare, stop rtmgr, and run floe routes standby off"}
+		return finding.Of(finding.Standby, "the route manager is in standby and sends no tables; "+
+			"check them with floe routes compare, stop rtmgr, and run floe routes standby off")
 	}
 	if m.cfg.Standby && v.Distribution.Switched == 0 {
-		all = append(all, "--rtg-standby is ignored, because the cluster already served RMR applications; "+
+		all.Add(finding.Advice, "--rtg-standby is ignored, because the cluster already served RMR applications; "+
 			"run floe routes standby on to stop sending tables")
 	}
 	inRIC := !v.Routes.Facts.Config().Empty()
@@ -116,15 +124,15 @@ func (m *Manager) Warnings() (all []string) {
 		}
 	}
 	if len(unregistered) > 0 {
-		all = append(all, "RMR applications that are not registered with appmgr got the platform's table in place of their "+
+		all.Add(finding.Advice, "RMR applications that are not registered with appmgr got the platform's table in place of their "+
 			"seed files; register them, or set --rtg-known-only and restart them: "+brief.Join(unregistered, ", "))
 	}
 	if len(forgotten) > 0 {
-		all = append(all, "xApps are running, but their forgotten subscriptions have no routes; "+
+		all.Add(finding.Advice, "xApps are running, but their forgotten subscriptions have no routes; "+
 			"let them register or subscribe again: "+brief.Join(forgotten, ", "))
 	}
 	if len(doubtful) > 0 {
-		all = append(all, deletedMEIDsHint+": "+brief.Join(doubtful, ", "))
+		all.Add(finding.Advice, deletedMEIDsHint+": "+brief.Join(doubtful, ", "))
 	}
 	return all
 }

@@ -248,6 +248,33 @@ func TestUnregisteredAppThatIsServedIsNamedInARIC(t *testing.T) {
 	})
 }
 
+func TestAppIsExpectedUnlessItIsUndeployedAndDisconnected(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		m := serve(t, g)
+		a, unregistered := start(t, m.address), start(t, m.address)
+		routed(t, a, 100, "a:1")
+		routed(t, unregistered, 100, "a:1")
+		expect := func(when string, want int) {
+			t.Helper()
+			time.Sleep(5 * time.Second)
+			if got := m.ExpectedApps(); len(got) != want || len(m.Apps()) != 2 {
+				t.Errorf("%s: got %+v of %d apps, want %d of 2", when, got, len(m.Apps()), want)
+			}
+		}
+		unregistered.Close()
+		g.must(t, addE2T(a.ID()))
+		expect("deployed", 2)
+		g.must(t, inventory(derive.Change{Kind: derive.SetE2Ts}))
+		expect("undeployed but running", 2)
+		a.Close()
+		expect("undeployed and stopped", 1)
+		g.must(t, addE2T(a.ID()))
+		expect("deployed but stopped", 2)
+	})
+}
+
 func TestReachableAcceptsAConnectionOrAnyOpenPort(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)

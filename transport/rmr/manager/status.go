@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/routing/derive"
 	"floe/transport/internal/brief"
@@ -69,6 +70,15 @@ func (m *Manager) Apps() []AppStatus {
 		out = append(out, st)
 	}
 	return out
+}
+
+// ExpectedApps is like [Manager.Apps], but omits the xApps that were undeployed and have disconnected.
+func (m *Manager) ExpectedApps() []AppStatus {
+	v := m.cfg.Group.View()
+	return slices.DeleteFunc(m.Apps(), func(st AppStatus) bool {
+		a, found := v.App(st.Name)
+		return found && !st.Connected && !isKnown(v, a.Name, a.Control) && m.wasUndeployed(v, a)
+	})
 }
 
 // replicatedStatus returns the part of an app's status that is in the replicated state.
@@ -205,10 +215,13 @@ func (m *Manager) Stats() Stats {
 }
 
 // Problems describes why apps lack a route table, and names each receiver that the probes found silent once.
-func Problems(v *fsm.View) []string {
-	var all, waiting []string
+func Problems(v *fsm.View) []string { return Findings(v).Problems() }
+
+// Findings returns the texts of [Problems] with their codes.
+func Findings(v *fsm.View) (all finding.List) {
+	var waiting []string
 	if v.Routes.MapOnly && v.Routes.State().MEIDs.Len() > 0 {
-		all = append(all, "there are RANs but no routes, so no table is sent: use --nbi-config, --routes-file or floe routes load")
+		all.Add(finding.Routes, "there are RANs but no routes, so no table is sent: use --nbi-config, --routes-file or floe routes load")
 	}
 	for _, a := range v.Apps {
 		if a.Dialed && a.Acked == 0 && !v.Distribution.Standby && !lostItsRoutes(v, a.Name) {
@@ -216,18 +229,18 @@ func Problems(v *fsm.View) []string {
 		}
 	}
 	if len(waiting) > 0 {
-		all = append(all, "RMR applications have not acknowledged a route table; they may be down, or run with "+
+		all.Add(finding.AppUnreachable, "RMR applications have not acknowledged a route table; they may be down, or run with "+
 			"RMR_RTG_SVC=-1 (see floe routes apps): "+brief.Join(waiting, ", "))
 	}
 	blocking := blockingReceivers(v)
 	withdrawn := slices.DeleteFunc(slices.Clone(v.Routes.Facts.Unreachable()), func(e string) bool { return slices.Contains(blocking, e) })
 	if len(withdrawn) > 0 {
-		all = append(all, "unreachable applications get no copies from derived routes, until they return; "+
+		all.Add(finding.AppUnreachable, "unreachable applications get no copies from derived routes, until they return; "+
 			"if one will not, remove it at appmgr or e2mgr, or its subscriptions with floe routes forget HOST:PORT: "+
 			brief.Join(withdrawn, ", "))
 	}
 	if len(blocking) > 0 {
-		all = append(all, "routes still lead to unreachable applications, so each message can block its sender for seconds; "+
+		all.Add(finding.AppUnreachable, "routes still lead to unreachable applications, so each message can block its sender for seconds; "+
 			"start them, or change those routes (see floe routes show): "+brief.Join(blocking, ", "))
 	}
 	return all

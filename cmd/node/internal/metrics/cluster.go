@@ -39,7 +39,7 @@ var (
 	storeFree      = gauge("floe_store_free_pages", "Free pages in the log's database.")
 	storeFreeBytes = gauge("floe_store_free_bytes", "Free bytes in the log's database.")
 	storePending   = gauge("floe_store_pending_pages", "Pages of the log's database that become free when open reads end.")
-	storeOpenReads = gauge("floe_store_open_reads", "Open read transactions on the log's database.")
+	storeOpenReads = gauge("floe_store_open_reads", "Open read transactions on the log's database, at its last write.")
 	storeWrites    = counter("floe_store_writes_total", "Writes to the log's database file.")
 	storeWriteTime = counter("floe_store_write_seconds_total", "Time spent writing and syncing the log's database.")
 	storeStalled   = gauge("floe_store_stalled_seconds", "Duration of the oldest running disk operation, 0 for none.")

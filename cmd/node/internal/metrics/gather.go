@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"floe/cluster"
+	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
@@ -44,6 +45,7 @@ func newFamily(kind prometheus.ValueType, name, help string, labels []string) fa
 // Snapshot holds the input of one scrape. Each component is read once, so that its counters add up in every scrape.
 type Snapshot struct {
 	Node, Version string
+	Findings      finding.List
 	Events        delivery.Stats
 	HeldDropped   uint64 // events that waited in vain for the node's start
 	Budget        delivery.BudgetStats
@@ -81,6 +83,7 @@ func (g *gatherer) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (g *gatherer) Collect(out chan<- prometheus.Metric) {
 	s, now := samples{out}, g.snapshot()
+	s.findings(now.Findings)
 	s.events(now.Events, now.HeldDropped)
 	s.topics(now.Events, now.View)
 	s.receivers(now.Events, now.View)

@@ -17,9 +17,9 @@ import (
 // metricsSnapshot collects the counters of all components for one scrape.
 func (n *Node) metricsSnapshot() metrics.Snapshot {
 	return metrics.Snapshot{
-		Node: n.cluster.ID(), Version: n.options.Version,
+		Node: n.cluster.ID(), Version: n.options.Version, Findings: n.findings(),
 		Budget: n.budget.Stats(), Events: n.hub.Stats(), Native: n.native.Stats(), Messages: n.relay.Stats(),
-		Apps: n.manager.Apps(), View: n.cluster.View(), Cluster: n.cluster.Figures(), LeaderStatus: n.leaderStatus(),
+		Apps: n.manager.ExpectedApps(), View: n.cluster.View(), Cluster: n.cluster.Figures(), LeaderStatus: n.leaderStatus(),
 		Listeners: n.listenerStats(), Refused: n.ice.Refused(), NotAllowed: n.sockets.gate.counts(),
 		Errors: n.http.Stats().Errors, NBI: n.nbi.Stats(), Certificates: n.certificateExpiries(),
 		HeldDropped: n.heldDrops.events.Load(),

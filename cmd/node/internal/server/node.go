@@ -73,6 +73,7 @@ type Node struct {
 	sources     *nbi.Sources
 	files       routeFiles
 	directory   *directory.Directory
+	status      statusSources
 	http        *http.Server
 	describe    describer
 	starting    *http.Starting // serves the HTTP listeners, even before the data is loaded
@@ -117,7 +118,7 @@ func New(c Config) (*Node, error) {
 		n.loadSlice, n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makePresence,
 		n.makeFederation, n.openBudget,
 		n.makeDelivery, n.makeHandover, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
-		n.makeKeeper, n.makeHTTP,
+		n.makeKeeper, n.makeStatus, n.makeHTTP,
 	} {
 		if err := step(); err != nil {
 			n.abandon()

@@ -44,10 +44,11 @@ func (n *Node) serveReports() {
 
 // report returns this node's own status. The requesting node adds the fields that come from cluster membership.
 func (n *Node) report() api.NodeReport {
+	found := n.findings()
 	r := api.NodeReport{
 		ID: n.cluster.ID(), Answers: true, AppliedIndex: n.cluster.View().Index, ContactAge: -1,
 		Connections: map[string]int{}, UptimeSeconds: time.Since(n.started).Seconds(),
-		Problems: append(n.cluster.Problems(), n.problems()...), Warnings: n.warnings(),
+		Problems: append([]string{}, found.Problems()...), Warnings: found.Warnings(),
 	}
 	if age, ever := n.cluster.LastContact(); ever {
 		r.ContactAge = age.Seconds()

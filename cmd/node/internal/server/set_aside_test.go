@@ -14,8 +14,9 @@ import (
 func wantListed(t *testing.T, n *Node, dir string, problems, warnings int) {
 	t.Helper()
 	count := func(texts []string) int { return strings.Count(strings.Join(texts, "\n"), dir) }
-	if count(n.problems()) != problems || count(n.warnings()) != warnings {
-		t.Errorf("want %s in %d of the problems %q and %d of the warnings %q", dir, problems, n.problems(), warnings, n.warnings())
+	found := n.findings()
+	if count(found.Problems()) != problems || count(found.Warnings()) != warnings {
+		t.Errorf("want %s in %d of the problems %q and %d of the warnings %q", dir, problems, found.Problems(), warnings, found.Warnings())
 	}
 }
 

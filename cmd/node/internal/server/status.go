@@ -8,62 +8,58 @@ import (
 	"time"
 
 	"floe/cluster"
+	"floe/cluster/finding"
 	"floe/transport/http/api"
 	"floe/transport/nbi"
 	"floe/transport/rmr/manager"
 )
 
-// This file lists every source of the problems and warnings in floe status. Each component words its own. A problem
-// fails floe status --check, and a warning does not. The sources of one node must not wait for another.
+// makeStatus lists every source of this node's problems and warnings, apart from [cluster.Node.Findings]. Each component
+// words its own. A source with one code gets it here, and a source with several returns them. No source may wait for
+// another node.
+func (n *Node) makeStatus() error {
+	s, view := &n.status, n.cluster.View
+	s.addMixed("the backlogs and the spool", n.hub.Findings)
+	s.add("the node's certificates", finding.Certificate, n.tlsProblems)
+	s.add("--nbi-config", finding.Routes, n.files.platform.Problems)
+	s.add("--routes-file", finding.Routes, n.files.routes.Problems)
+	s.add("the RMR receivers", finding.AppUnreachable, n.prober.ReceiverProblems)
+	s.addMixed("the RIC inventory", func() finding.List { return nbi.Findings(view().Routes.Facts) })
+	s.add("the polls of the RIC's managers", finding.RICInventory, n.sources.Problems)
+	s.add("the calls from the RIC's managers", finding.RICInventory, n.nbi.Problems)
+	s.addMixed("the route tables", func() finding.List { return manager.Findings(view()) })
+	s.addMixed("the distribution of routes", n.manager.Findings)
+	s.add("the linked clusters", finding.DeliveryStuck, n.federation.Problems)
+	s.add("the streams between nodes", finding.Node, n.native.Problems)
+	s.add("the node's condition", finding.Node, n.standing.problems)
+	s.add("the events from before the start", finding.EventsLost, n.heldDrops.problems)
+	s.add("the events of former members", finding.EventsStranded, n.handover.Problems)
+	s.add("an earlier --spool-dir", finding.EventsStranded, n.formerSpools.problems)
+	s.add("the spool from before a join", finding.EventsStranded, n.joinProblems)
+	s.add("--seed-routes", finding.Routes, n.seedProblems)
+	s.add("--probe", finding.Routes, func() []string { return unlessEmpty(n.prober.Problem()) })
+	s.add("the RMR relay", finding.Relay, n.relayProblems)
 
-// problems returns this node's problems. They follow those of consensus, membership and storage, which
-// [cluster.Node.Problems] returns.
-func (n *Node) problems() []string {
-	v := n.cluster.View()
-	return slices.Concat(
-		n.hub.Problems(),                // backlogs, the spool and lost events
-		n.tlsProblems(),                 // the node's certificates
-		n.files.platform.Problems(),     // --nbi-config
-		n.files.routes.Problems(),       // --routes-file
-		n.prober.ReceiverProblems(),     // unreachable RMR applications
-		nbi.Problems(v.Routes.Facts),    // the RIC inventory
-		n.sources.Problems(),            // polls of the RIC's managers
-		n.nbi.Problems(),                // calls from those managers
-		manager.Problems(v),             // the route tables
-		n.manager.Problems(),            // their distribution
-		n.federation.Problems(),         // links between clusters
-		n.native.Problems(),             // NATS and HTTP subscribers
-		n.standing.problems(),           // the node's condition
-		n.heldDrops.problems(),          // events that arrived during the start
-		n.handover.Problems(),           // events that former members have stranded
-		n.formerSpools.problems(),       // backlogs under an earlier --spool-dir
-		n.joinProblems(),                // the spool from before a join
-		n.seedProblems(),                // --seed-routes
-		unlessEmpty(n.prober.Problem()), // --probe
-		n.relayProblems(),               // relayed RMR messages, and alarms
-	)
+	s.add("the listeners", finding.Insecure, func() []string { return n.options.listenerWarnings(view()) })
+	s.add("the hand-overs", finding.Backlog, n.handover.Warnings)
+	s.add("the oneway subscribers", finding.Backlog, n.sender.Warnings)
+	s.add("the backlogs of links", finding.Backlog, n.linkGrowth.warnings)
+	s.add("the Ice settings", finding.Advice, n.iceWarnings)
+	s.add("the clients' credentials", finding.Expiring, n.keeper.Warnings)
+	s.add("the directories that were set aside", finding.Advice, n.setAsideWarnings)
+	return nil
 }
 
-// warnings returns this node's warnings.
-func (n *Node) warnings() []string {
-	return slices.Concat(
-		n.options.listenerWarnings(n.cluster.View()), // listeners that bypass authentication
-		n.handover.Warnings(),                        // hand-overs
-		n.hub.Warnings(),                             // subscribers and their backlogs
-		n.sender.Warnings(),                          // oneway subscribers that accept no data
-		n.linkGrowth.warnings(),                      // links that fall behind
-		n.manager.Warnings(),                         // route distribution
-		n.iceWarnings(),                              // the Ice listeners
-		n.keeper.Warnings(),                          // the certificates of subscribers
-		n.setAsideWarnings(),                         // directories that were set aside
-	)
+// findings returns this node's problems and warnings, for its report and its metrics.
+func (n *Node) findings() finding.List {
+	return append(n.cluster.Findings(), n.status.read()...)
 }
 
 // clusterProblems returns what this node finds when it collects the status. The reports of the others are added to that.
 func (n *Node) clusterProblems(ctx context.Context, st cluster.Status) []string {
 	return slices.Concat(
 		st.Problems, // cluster.Node.Problems, and unreachable members
-		n.problems(),
+		n.status.read().Problems(),
 		n.handover.HeldBy(ctx, unreachable(st.Members)), // the events that those members hold
 		toleranceProblems(st.Members),
 	)

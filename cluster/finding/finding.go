@@ -1,0 +1,50 @@
+// Package finding gives each problem and warning of a node a stable code. floe status shows the texts, and the metrics
+// show the codes, so that an alert can fire for whatever the status reports.
+//
+// The source that knows a fact chooses its code. No code is derived from a text.
+package finding
+
+import "slices"
+
+// Finding is one problem or warning.
+type Finding struct {
+	Code Code
+	// Text is human-readable, and may name topics, clients and files.
+	Text string
+}
+
+// List holds findings in the order in which the status shows them.
+type List []Finding
+
+// Of returns a finding with that code for each text.
+func Of(code Code, texts ...string) (l List) {
+	l.Add(code, texts...)
+	return l
+}
+
+// Add appends a finding with that code for each text.
+func (l *List) Add(code Code, texts ...string) {
+	for _, text := range texts {
+		*l = append(*l, Finding{code, text})
+	}
+}
+
+// Has reports whether a finding has that code.
+func (l List) Has(code Code) bool {
+	return slices.ContainsFunc(l, func(f Finding) bool { return f.Code == code })
+}
+
+// Problems returns the texts of the problems, or nil.
+func (l List) Problems() []string { return l.texts(false) }
+
+// Warnings returns the texts of the warnings, or nil.
+func (l List) Warnings() []string { return l.texts(true) }
+
+func (l List) texts(warnings bool) (texts []string) {
+	for _, f := range l {
+		if f.Code.isWarning() == warnings {
+			texts = append(texts, f.Text)
+		}
+	}
+	return texts
+}
