@@ -1,8 +1,36 @@
 # Alerts on a floe cluster, for Prometheus 2.42 and newer. Every node is a target; what its job is called is free.
-# See ../operate/monitoring.md#alerts.
+# ../reference/alerts.md is generated from this file. A summary says what is wrong. A description says what is at risk,
+# and which command comes first.
 #
 # critical: somebody has to act now. warning: somebody has to act today.
 groups:
+  # These two rules cover every code, so a problem that no specific rule detects still raises an alert. Three minutes
+  # outlast the restart of a linked cluster, and leave seven of the ten minutes for which a loss is reported.
+  - name: floe-status
+    rules:
+      - alert: FloeProblem
+        expr: |
+          max by (job, cluster, code) (
+            floe_problem{code=~"events_lost|events_stranded"} * on (job, instance) group_left (cluster) floe_node_info
+          ) == 1
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: "cluster {{ $labels.cluster }} has lost or stranded events: {{ $labels.code }}"
+          description: "Subscribers lack these events. Run `floe status` now, because the report of a loss ends after ten minutes."
+      - alert: FloeProblem
+        expr: |
+          max by (job, cluster, code) (
+            floe_problem{code!~"events_lost|events_stranded"} * on (job, instance) group_left (cluster) floe_node_info
+          ) == 1
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: "cluster {{ $labels.cluster }} has a problem: {{ $labels.code }}"
+          description: "The manual's alert reference gives the risk of each code. `floe status` names the node and the remedy."
+
   - name: floe-cluster
     rules:
       - alert: FloeNodeDown
@@ -13,7 +41,14 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Restart the node. If it is permanently lost, run `floe remove ID` and add another."
+          description: "Its queued events wait, and the cluster may tolerate fewer failures. Run `floe status` at another node. Restart the node, or replace it if it is permanently lost. If it has left the cluster, remove its scrape target."
+      - alert: FloeNodeRestarts
+        expr: changes(process_start_time_seconds[15m]) > 3 and on (job, instance) last_over_time(floe_node_info[15m])
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} restarted {{ $value }} times within 15 minutes"
+          description: "Each crash loses the most recent ordinary events. Find the cause in the log, as with `journalctl -u floe`, and check the memory limit."
       - alert: FloeNoLeader
         expr: max by (job, cluster) (floe_leader * on (job, instance) group_left (cluster) floe_node_info) == 0
         for: 30s
@@ -32,7 +67,7 @@ groups:
           severity: warning
         annotations:
           summary: "cluster {{ $labels.cluster }} can lose no further node"
-          description: "Only {{ $value }} voters are ready. One more failure loses quorum."
+          description: "Only {{ $value }} voters are ready, so one more failure loses quorum. `floe status` says which to bring back."
       - alert: FloeNotReady
         expr: floe_ready == 0
         for: 2m
@@ -48,14 +83,14 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} does not reach node {{ $labels.node }}, although it is up"
-          description: "The network between the two is cut: the peer port has to be open for tcp and udp, both ways."
+          description: "Events between the two can be lost. `floe status` there has the error. The peer port must be open for TCP and UDP, both ways."
       - alert: FloeLeaderChanges
         expr: increase(floe_leader_changes_total[15m]) > 4
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} saw {{ $value | printf \"%.0f\" }} leader changes within 15 minutes"
-          description: "Slow disks, a busy machine or a bad network cause election timeouts; consider a slower `--timing`."
+          description: "Changes wait during each election. Look for a slow node in `floe status`. If disks, CPU or the network stay slow, use a slower `--timing`."
       - alert: FloeLag
         expr: |
           max by (job, cluster) (floe_raft_commit_index * on (job, instance) group_left (cluster) floe_node_info)
@@ -65,7 +100,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} lacks {{ $value }} changes"
-          description: "It delivers by an older graph than the others."
+          description: "It delivers by an older graph than the others. Run `floe status` there, and check its disk and network."
       - alert: FloeGossipSlow
         expr: floe_gossip_health_score >= 4
         for: 5m
@@ -73,14 +108,14 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} misses gossip deadlines"
-          description: "Check it for CPU starvation and packet loss."
+          description: "Other nodes may take it for dead. Run `floe status` there, and check it for CPU starvation and packet loss."
       - alert: FloeStateDiffers
         expr: floe_state_differs == 1
         labels:
           severity: critical
         annotations:
           summary: "the state of {{ $labels.instance }} differs from that of the others"
-          description: "Keep its data directory for a bug report, and replace the node."
+          description: "It may misroute events and messages. Run `floe debug report.tar.gz` and keep its data directory for a bug report. Then replace the node."
       - alert: FloeVersionsDiffer
         expr: count by (job, cluster) (count by (job, cluster, version) (floe_node_info)) > 1
         for: 2h
@@ -88,7 +123,7 @@ groups:
           severity: warning
         annotations:
           summary: "cluster {{ $labels.cluster }} runs {{ $value }} versions of floe"
-          description: "Finish the upgrade: new features wait for the last node."
+          description: "New features wait for the last node. `floe status` shows which nodes to upgrade."
       - alert: FloeChangesFail
         expr: sum by (job, instance) (increase(floe_change_seconds_count{outcome=~"failed|unknown"}[5m])) > 0
         for: 5m
@@ -96,7 +131,7 @@ groups:
           severity: warning
         annotations:
           summary: "changes through {{ $labels.instance }} fail"
-          description: "`floe status` there says why."
+          description: "Its clients cannot create topics, subscribe or change routes. `floe status` there says why."
       - alert: FloeChangesSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(floe_change_seconds_bucket{outcome="done"}[5m]))) > 1
         for: 5m
@@ -104,7 +139,7 @@ groups:
           severity: warning
         annotations:
           summary: "changes through {{ $labels.instance }} take {{ $value | humanizeDuration }}"
-          description: "Each change waits for the slowest healthy node: check FloeDiskBusy and the network."
+          description: "Changes may time out, because each waits for the slowest healthy node. Find that node with `floe status`, and check its disk and network."
 
   - name: floe-disk
     rules:
@@ -114,14 +149,14 @@ groups:
           severity: critical
         annotations:
           summary: "the disk of {{ $labels.instance }} failed"
-          description: "The node delivers from memory and has withdrawn from Raft. Repair the disk and restart the node."
+          description: "The node delivers from memory and has withdrawn from Raft. `floe status` there has the error. Repair the disk and restart the node."
       - alert: FloeDiskFull
         expr: floe_disk_full == 1
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} refuses changes for lack of disk space"
-          description: "Free space on the file system of its data directory; the node then resumes."
+          description: "Its clients cannot create topics, subscribe or change routes. `floe status` there names the directory. Free space on that file system; the node then resumes."
       - alert: FloeDiskAlmostFull
         expr: floe_disk_free_bytes < 2 * floe_disk_reserve_bytes
         for: 5m
@@ -129,7 +164,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left"
-          description: "Below the reserve it refuses changes."
+          description: "Below the reserve it refuses changes. `floe status` there shows whether backlogs take the space."
       - alert: FloeDiskStalled
         expr: floe_store_stalled_seconds > 1
         for: 15s
@@ -137,7 +172,7 @@ groups:
           severity: critical
         annotations:
           summary: "the disk of {{ $labels.instance }} has not answered for {{ $value | humanizeDuration }}"
-          description: "A leader gives up leadership after --disk-stall."
+          description: "The node withdraws from Raft after `--disk-stall`. `floe status` there names the directory; check its device."
       - alert: FloeDiskBusy
         expr: rate(floe_store_write_seconds_total[5m]) > 0.5
         for: 10m
@@ -145,40 +180,40 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} waits for its disk {{ $value | humanizePercentage }} of the time"
-          description: "Give the data directory a dedicated or faster disk."
+          description: "Changes slow down. `floe history --all` shows what causes the writes. Give the data directory a dedicated or faster disk."
 
   - name: floe-events
     rules:
       - alert: FloeEventsDropped
-        expr: sum by (job, instance, reason) (increase(floe_events_dropped_total{reason!="removed"}[5m])) > 0
+        expr: sum by (job, instance, reason) (increase(floe_events_dropped_total{reason!~"removed|expired"}[5m])) > 0
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} dropped events: {{ $labels.reason }}"
-          description: "{{ $value | printf \"%.0f\" }} within 5 minutes. `floe top` and `floe subscribers` there say whose."
+          description: "Receivers have missed {{ $value | printf \"%.0f\" }} events within 5 minutes. `floe top` and `floe status` there say which receivers."
       - alert: FloePublishesRefused
         expr: increase(floe_publishes_refused_total[5m]) > 0
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} refuses publishes to a durable topic"
-          description: "`floe status` there says why. If the spool is full, bring back the subscriber or make room."
+          description: "An event is lost unless its publisher sends it again. `floe status` there says why. If the spool is full, bring back the subscriber or make room."
       - alert: FloeSubscriberFailing
         expr: floe_subscriber_state{state=~"retrying|removing"} > 0
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.subscriber }} of topic {{ $labels.topic }} can't be reached from {{ $labels.instance }}"
-          description: "`floe subscribers {{ $labels.topic }}` there has the error."
+          summary: "{{ if $labels.topic }}{{ $labels.subscriber }} of topic {{ $labels.topic }}{{ else }}a subscriber{{ end }} can't be reached from {{ $labels.instance }}"
+          description: "Its backlog grows, and is discarded if the subscription is removed. `floe subscribers{{ with $labels.topic }} {{ . }}{{ end }}` there has the error. Restart the subscriber, or unsubscribe it."
       - alert: FloeSubscriberSlow
         expr: floe_subscriber_oldest_seconds > 30
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "events for {{ $labels.subscriber }} of topic {{ $labels.topic }} wait {{ $value | humanizeDuration }} at {{ $labels.instance }}"
-          description: "Its backlog overflows to disk, and is dropped from when the spool is full."
+          summary: "events for {{ if $labels.topic }}{{ $labels.subscriber }} of topic {{ $labels.topic }}{{ else }}a subscriber{{ end }} wait {{ $value | humanizeDuration }} at {{ $labels.instance }}"
+          description: "Its backlog overflows to disk, and events are dropped or refused when the spool is full. `floe status` lists the largest backlogs."
       - alert: FloeBacklogNearLimit
         expr: >-
           (floe_queue_memory_bytes + floe_spool_bytes) / (floe_queue_memory_limit_bytes + floe_spool_limit_bytes) > 0.75
@@ -188,22 +223,22 @@ groups:
           severity: warning
         annotations:
           summary: "backlogs take {{ $value | humanizePercentage }} of their space at {{ $labels.instance }}"
-          description: "`floe status` lists the largest. Its durable topic refuses events from 80% of the spool on; other events are dropped when memory is full too."
+          description: "A durable topic refuses events from 80% of the spool on; other events are dropped when memory is full too. `floe status` lists the largest backlogs."
       - alert: FloeSpoolFailing
         expr: increase(floe_spool_errors_total[5m]) > 0
         labels:
           severity: warning
         annotations:
           summary: "the spool of {{ $labels.instance }} fails, hangs or is corrupt"
-          description: "The log has the error. Backlogs are limited to memory while it lasts."
+          description: "Backlogs are limited to memory while it lasts. `floe status` there and the log have the error."
       - alert: FloeLinkFailing
         expr: floe_link_state{state=~"retrying|removing"} > 0
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: "the link from {{ $labels.topic }} to {{ $labels.target }} does not get through from {{ $labels.instance }}"
-          description: "`floe links {{ $labels.topic }}` there has the error."
+          summary: "{{ if $labels.topic }}the link from {{ $labels.topic }} to {{ $labels.target }}{{ else }}a link{{ end }} does not get through from {{ $labels.instance }}"
+          description: "The far side gets no events, and the backlog grows. `floe status` there names the link and the error."
 
   - name: floe-messages
     rules:
@@ -213,7 +248,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} dropped RMR messages: {{ $labels.reason }}"
-          description: "{{ $value | printf \"%.0f\" }} within 5 minutes. `floe trace message` says where a message would go."
+          description: "Applications have missed {{ $value | printf \"%.0f\" }} messages within 5 minutes. `floe trace message` says where a message would go."
       - alert: FloeEndpointDead
         expr: floe_endpoint_dead == 1
         for: 2m
@@ -221,23 +256,25 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} does not reach the endpoint {{ $labels.endpoint }}"
-          description: "Route groups skip it; messages with no other destination are dropped."
+          description: "Route groups skip it; messages with no other destination are dropped. `floe routes show` lists its routes. Start the application, or change them."
       - alert: FloeAppFailing
-        expr: floe_app_failing == 1
+        expr: floe_app_failing == 1 unless on (job, instance) floe_warning{code="standby"} == 1
         for: 2m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} can't give {{ $labels.app }} its route table"
-          description: "`floe routes apps` has the error."
+          description: "It is down, or routes by an old table. `floe routes apps` has the error. If it will not return, run `floe routes forget {{ $labels.app }}`."
       - alert: FloeAppBehind
-        expr: floe_table_version - on (job, instance) group_right () floe_app_version_answered > 0
+        expr: |
+          floe_table_version - on (job, instance) group_right () floe_app_version_answered > 0
+          unless on (job, instance) floe_warning{code="standby"} == 1
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.app }} uses an outdated route table"
-          description: "It did not acknowledge the newest one; `floe routes apps` has more."
+          description: "It may send messages to the wrong endpoints. `floe routes apps` shows which table it has acknowledged."
       - alert: FloeAppAlarm
         expr: floe_app_alarm == 1
         for: 1m
@@ -245,7 +282,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.app }} says that it drops messages"
-          description: "It is too slow for what it is sent."
+          description: "It loses messages, because it is too slow for its traffic. `floe top` shows the rates of relayed messages."
 
   - name: floe-access
     rules:
@@ -255,25 +292,34 @@ groups:
           severity: warning
         annotations:
           summary: "a certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}"
-          description: "Replace the file; a node needs no restart. floe status names the certificate or token."
+          description: "Its connections will then be refused. `floe status` names the certificate or token. Replace the file; a node needs no restart."
       - alert: FloeCertificateEndsSoon
         expr: floe_renewal_due_seconds{of!~"client|token"} < 2 * 86400
         labels:
           severity: critical
         annotations:
           summary: "a certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}"
-          description: "Peers and clients will then reject it. Replace the file; a node needs no restart."
+          description: "Peers and clients will then reject it. `floe status` names the file. Replace it; a node needs no restart."
+      - alert: FloePublishesDenied
+        # A single denial leaves the range before the alert fires.
+        expr: sum by (job, instance, protocol) (increase(floe_access_denied_total{permission="publish"}[2m])) > 0
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} keeps denying publishes over {{ $labels.protocol }}"
+          description: "The events are dropped, and a oneway publisher is not told. Compare `floe access list` with the principal and topic in the node's log."
       - alert: FloeConnectionsRefused
         expr: increase(floe_connections_refused_total[5m]) > 0
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has too many connections on {{ $labels.listener }}"
-          description: "New clients are turned away."
+          description: "New clients are turned away. `floe clients` shows who holds the connections."
       - alert: FloeBadInput
         expr: increase(floe_bad_input_total[15m]) > 100
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} receives bad input on {{ $labels.listener }}"
-          description: "The log says from where. A scanner, a wrong port, or a client of another version."
+          description: "A client with a wrong port or version gets no service, unless this is only a scanner. Find its address in the log, as with `journalctl -u floe`."

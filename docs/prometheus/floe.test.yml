@@ -95,12 +95,12 @@ tests:
         eval_time: 3m
         exp_alerts:
           - exp_labels: {severity: critical, job: floe, instance: c}
-            exp_annotations: {summary: "c does not answer", description: "Restart the node. If it is permanently lost, run `floe remove ID` and add another."}
+            exp_annotations: {summary: "c does not answer", description: "Its queued events wait, and the cluster may tolerate fewer failures. Run `floe status` at another node. Restart the node, or replace it if it is permanently lost. If it has left the cluster, remove its scrape target."}
       - alertname: FloeMajorityAtRisk
         eval_time: 8m
         exp_alerts:
           - exp_labels: {severity: warning, job: floe, cluster: C}
-            exp_annotations: {summary: "cluster C can lose no further node", description: "Only 2 voters are ready. One more failure loses quorum."}
+            exp_annotations: {summary: "cluster C can lose no further node", description: "Only 2 voters are ready, so one more failure loses quorum. `floe status` says which to bring back."}
       - alertname: FloeNodesApart # it is gone, not cut off
         eval_time: 8m
       - alertname: FloeNoLeader
@@ -152,6 +152,9 @@ tests:
       - {series: 'floe_renewal_due_seconds{job="floe", instance="a", of="node"}', values: "100000x620"}
       - {series: 'floe_connections_refused_total{job="floe", instance="a", listener="tcp"}', values: "0+1x620"}
       - {series: 'floe_bad_input_total{job="floe", instance="a", listener="tcp"}', values: "0+5x620"}
+      - {series: 'process_start_time_seconds{job="floe", instance="a"}', values: "0+15x620"}
+      - {series: 'floe_access_denied_total{job="floe", instance="a", protocol="ice", permission="publish"}', values: "0+1x620"}
+      - {series: 'floe_warning{job="floe", instance="a", code="standby"}', values: "0x620"}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 2h30m
@@ -187,6 +190,8 @@ tests:
           - {labels: '{alertname="FloeCertificateEndsSoon"}', value: 1}
           - {labels: '{alertname="FloeConnectionsRefused"}', value: 1}
           - {labels: '{alertname="FloeBadInput"}', value: 1}
+          - {labels: '{alertname="FloeNodeRestarts"}', value: 1}
+          - {labels: '{alertname="FloePublishesDenied"}', value: 1}
 
   - name: a durable backlog nears its share of a small spool
     interval: 15s
@@ -200,3 +205,53 @@ tests:
         eval_time: 3m
         exp_samples:
           - {labels: '{}', value: 1}
+
+  - name: each lasting problem raises one alert for its cluster, until it ends
+    interval: 15s
+    input_series:
+      - {series: 'floe_node_info{job="floe", instance="a", node="n1", cluster="C", version="1"}', values: "1x40"}
+      - {series: 'floe_node_info{job="floe", instance="b", node="n2", cluster="C", version="1"}', values: "1x40"}
+      - {series: 'floe_problem{job="floe", instance="a", code="events_stranded"}', values: "1x20 0x20"}
+      - {series: 'floe_problem{job="floe", instance="b", code="events_stranded"}', values: "1x20 0x20"}
+      - {series: 'floe_problem{job="floe", instance="a", code="events_lost"}', values: "1x20 0x20"}
+      - {series: 'floe_problem{job="floe", instance="a", code="routes"}', values: "0x40"}
+      - {series: 'floe_problem{job="floe", instance="b", code="routes"}', values: "1x20 0x20"}
+      - {series: 'floe_problem{job="floe", instance="a", code="spool"}', values: "0x40"}
+    promql_expr_test:
+      - expr: count by (alertname, code, severity) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="FloeProblem", code="events_lost", severity="critical"}', value: 1}
+          - {labels: '{alertname="FloeProblem", code="events_stranded", severity="critical"}', value: 1}
+          - {labels: '{alertname="FloeProblem", code="routes", severity="warning"}', value: 1}
+      - {expr: ALERTS, eval_time: 6m, exp_samples: []}
+
+  - name: routine work raises no alert
+    interval: 15s
+    input_series:
+      - {series: 'floe_node_info{job="floe", instance="a", node="n1", cluster="C", version="1"}', values: "1x40"}
+      - {series: 'floe_problem{job="floe", instance="a", code="delivery_stuck"}', values: "0x4 1x8 0x26"}
+      - {series: 'floe_warning{job="floe", instance="a", code="discarded"}', values: "1x40"}
+      - {series: 'floe_warning{job="floe", instance="a", code="standby"}', values: "1x40"}
+      - {series: 'floe_table_version{job="floe", instance="a"}', values: "50x40"}
+      - {series: 'floe_app_version_answered{job="floe", instance="a", app="x"}', values: "0x40"}
+      - {series: 'floe_app_failing{job="floe", instance="a", app="x"}', values: "1x40"}
+      - {series: 'floe_events_dropped_total{job="floe", instance="a", face="ice", reason="expired"}', values: "0+5x40"}
+      - {series: 'floe_access_denied_total{job="floe", instance="a", protocol="ice", permission="publish"}', values: "0x4 1x35"}
+      - {series: 'process_start_time_seconds{job="floe", instance="a"}', values: "1x9 2x9 3x9 4x10"}
+      - {series: 'process_start_time_seconds{job="other", instance="z"}', values: "0+15x40"}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[10m])', eval_time: 10m, exp_samples: []}
+
+  - name: a hidden subscriber raises an alert without its name
+    interval: 15s
+    input_series:
+      - {series: 'floe_subscriber_state{job="floe", instance="a", state="retrying"}', values: "1x40"}
+    alert_rule_test:
+      - alertname: FloeSubscriberFailing
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: floe, instance: a, state: retrying}
+            exp_annotations:
+              summary: "a subscriber can't be reached from a"
+              description: "Its backlog grows, and is discarded if the subscription is removed. `floe subscribers` there has the error. Restart the subscriber, or unsubscribe it."

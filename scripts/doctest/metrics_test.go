@@ -16,7 +16,7 @@ import (
 	"floe/scripts/floetest"
 )
 
-var update = flag.Bool("update", false, "regenerate metrics.md")
+var update = flag.Bool("update", false, "regenerate metrics.md and alerts.md")
 
 const metricsHeader = `# Metrics
 
