@@ -127,6 +127,7 @@ func (s *session) deltaTimeout(in *inputs) time.Duration {
 type retest struct {
 	at   time.Time
 	miss uint64 // the value of inputs.promptNeeded that has had its extra table
+	due  bool   // the app gets an empty update, unless another table goes first
 }
 
 // noteSpeed records how long the app took for the table in flight.
@@ -135,7 +136,7 @@ func (s *session) noteSpeed(in *inputs) {
 	case in.now.Sub(s.status.sentAt) <= promptAck:
 		s.status.promptAcks++
 	case s.status.promptAcks < in.promptNeeded && s.retest.miss != in.promptNeeded:
-		s.retest = retest{in.now.Add(promptAck), in.promptNeeded}
+		s.retest = retest{at: in.now.Add(promptAck), miss: in.promptNeeded}
 	}
 }
 
@@ -144,8 +145,13 @@ func (s *session) retestIfDue(in *inputs) time.Duration {
 	if in.now.Before(s.retest.at) {
 		return s.retest.at.Sub(in.now)
 	}
-	if !s.retest.at.IsZero() {
-		s.retest.at = time.Time{}
+	if s.retest.at.IsZero() {
+		return idleWait
+	}
+	s.retest.at = time.Time{}
+	if s.conn != nil && s.conn.deltas.passed {
+		s.retest.due = true // the app may be slow because a send waits, and a full table then crashes RMR before 4.9.2
+	} else {
 		s.invalidate()
 	}
 	return idleWait

@@ -158,6 +158,13 @@ func (cc *contentCache) update(from, to *snapshot, who audience) *content {
 	return entry.content(who, func() *content { return cc.encodeUpdate(from, to, d, who) })
 }
 
+// emptyUpdate returns an update that changes nothing in an app that holds snap, and that the app acknowledges.
+func (cc *contentCache) emptyUpdate(snap *snapshot) *content {
+	enc := cc.encoder(snap, audience{})
+	text := fmt.Appendf(nil, "updatert|start|%s\nupdatert|end|0\n", enc.ID)
+	return newContent(snap, enc, false, [][]byte{text})
+}
+
 func diffSnapshots(from, to *snapshot) difference {
 	d := difference{routes: to.changedKeys(from), meids: routing.DiffMEIDs(from.state.MEIDs, to.state.MEIDs)}
 	for _, s := range []*senders{from.senders, to.senders} {

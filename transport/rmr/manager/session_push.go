@@ -185,6 +185,9 @@ func (s *session) sendIfDue(in *inputs) time.Duration {
 		}
 		s.markApplied(in, snap) // no change affects this app
 	}
+	if s.retest.due && s.conn.deltas.passed {
+		return s.send(in, s.cache.emptyUpdate(snap))
+	}
 	s.returnHome(in)
 	return idleWait
 }
@@ -266,6 +269,7 @@ func (s *session) send(in *inputs, c *content) time.Duration {
 	if unchecked := s.progress.lastSent == nil || !c.full; unchecked && len(texts) > libraryQueue {
 		s.progress.lateTablePossible = true // the repeats repair or reveal dropped messages; see withoutCount
 	}
+	s.retest.due = false
 	s.becomeSending(c, !requested || !c.singleMessage() && s.mayPush(in))
 	if len(texts) > 1 && s.canSeal(c) {
 		texts = s.withTrailer(s.seal(in, c))
