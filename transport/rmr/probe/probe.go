@@ -78,6 +78,7 @@ type Prober struct {
 	tally   *tally // nil unless this node is the leader
 	problem string
 	since   time.Time // start of the period of presence that tally belongs to
+	cutOff  time.Time // when this node last found every E2T silent
 }
 
 // New returns a Prober. Start it with Run.
@@ -262,11 +263,7 @@ func (p *Prober) report() report {
 			r.Dead = append(r.Dead, e)
 		}
 	}
-	for _, e := range p.currentReceivers().withdrawable {
-		if p.observer.State(e).Silent() {
-			r.Silent = append(r.Silent, e)
-		}
-	}
+	r.Silent = p.silentReceivers(time.Now())
 	return r
 }
 

@@ -10,6 +10,7 @@ import (
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/transport/rmr/internal/reach"
 )
 
 // The interval and the timeout of the probes that only serve the status.
@@ -18,11 +19,12 @@ const (
 	statusTimeout = 3 * time.Second
 )
 
-// receivers lists the receivers of derived routes. Both lists are sorted.
+// receivers lists the receivers of derived routes. All lists are sorted.
 type receivers struct {
 	facts        *derive.Facts
 	all          []string
 	withdrawable []string // the xApps, and the other receivers that share a route
+	e2ts         []string
 }
 
 // currentReceivers returns the receivers to observe. In standby there are none, so that the table can be compared with
@@ -36,13 +38,38 @@ func (p *Prober) currentReceivers() receivers {
 	if facts := v.Routes.Facts; r == nil || r.facts != facts {
 		withdrawable := slices.Concat(facts.XAppEndpoints(), facts.SharedReceivers())
 		slices.Sort(withdrawable)
-		r = &receivers{facts, facts.Receivers(), slices.Compact(withdrawable)}
+		r = &receivers{facts: facts, all: facts.Receivers(), withdrawable: slices.Compact(withdrawable)}
+		for _, e := range r.all {
+			if slices.Contains(facts.E2TAddresses(), e) {
+				r.e2ts = append(r.e2ts, e)
+			}
+		}
 		p.receivers.Store(r)
 	}
 	if v.Version < fsm.Version8 { // reports do not list silent receivers yet
 		return receivers{all: r.all}
 	}
 	return *r
+}
+
+// silentReceivers returns the receivers that this node votes to withdraw. A node that reaches no E2T cannot tell what the
+// senders reach, so it votes for none. That lasts for reportTTL more, because the hosts do not all return at once.
+// p.mu must be held.
+func (p *Prober) silentReceivers(now time.Time) (silent []string) {
+	r := p.currentReceivers()
+	mayRespond := func(e2t string) bool { return p.observer.State(e2t).Last != reach.Silent }
+	if len(r.e2ts) > 0 && !slices.ContainsFunc(r.e2ts, mayRespond) {
+		p.cutOff = now
+	}
+	if now.Sub(p.cutOff) < reportTTL {
+		return nil
+	}
+	for _, e := range r.withdrawable {
+		if p.observer.State(e).Silent() {
+			silent = append(silent, e)
+		}
+	}
+	return silent
 }
 
 // probeForStatus is the round of a node without Config.Looks. Only the leader probes, and only the receivers that have

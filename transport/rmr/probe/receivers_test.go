@@ -247,3 +247,71 @@ func TestConnectionToAReceiverIsKeptUntilStandby(t *testing.T) {
 		}
 	})
 }
+
+// cutRIC is a testRIC with the E2Ts e:1 and f:1, in which all nodes lose and regain an endpoint together.
+type cutRIC struct {
+	*testRIC
+	unreachable sync.Map // by endpoint, the error of a probe
+}
+
+func startCutRIC(t *testing.T) *cutRIC {
+	g := &cutRIC{testRIC: newTestRIC(t, fsm.Version9, allNodes...)}
+	g.propose(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e:1"}, {Kind: derive.PutE2T, E2T: "f:1"}}})
+	for _, p := range g.probers {
+		dial := p.observer.Dial
+		p.observer.Dial = func(ctx context.Context, network, endpoint string) (net.Conn, error) {
+			if err, fails := g.unreachable.Load(endpoint); fails {
+				return nil, err.(error)
+			}
+			return dial(ctx, network, endpoint)
+		}
+	}
+	g.start(t)
+	g.expectRoutes(t, 2*reportTTL, allCopies)
+	return g
+}
+
+func (g *cutRIC) cut(err error, endpoints ...string) {
+	for _, endpoint := range endpoints {
+		g.unreachable.Store(endpoint, &net.OpError{Op: "dial", Err: err})
+		for _, id := range allNodes {
+			conn, _ := g.accepted.Load(id + " " + endpoint)
+			conn.(net.Conn).Close()
+		}
+	}
+}
+
+func TestNodesThatReachNoE2TWithdrawNothingButReportIt(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := startCutRIC(t)
+		before := g.View().TableVersion()
+		for range 2 {
+			g.cut(syscall.EHOSTUNREACH, "a:1", "b:1", "e:1", "f:1")
+			time.Sleep(time.Minute)
+			if got := fmt.Sprint(g.probers["n1"].ReceiverProblems()); !strings.Contains(got, "a:1 (no response") {
+				t.Errorf("problems: %s", got)
+			}
+			g.unreachable.Delete("e:1") // hosts do not return at the same moment
+			time.Sleep(reportTTL - time.Second)
+			g.unreachable.Clear()
+			time.Sleep(time.Minute)
+		}
+		if got := g.View().TableVersion(); got != before {
+			t.Errorf("the table went from version %d to %d", before, got)
+		}
+	})
+}
+
+func TestSilentXAppIsWithdrawnWhileTheHostOfAnyE2TResponds(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := startCutRIC(t)
+		g.cut(syscall.EHOSTUNREACH, "a:1", "e:1")
+		g.expectRoutes(t, 2*time.Second, withoutACopy)
+		g.cut(syscall.ECONNREFUSED, "f:1")
+		g.expectRoutes(t, time.Minute, withoutACopy)
+		g.cut(syscall.EHOSTUNREACH, "f:1")
+		g.expectRoutes(t, 2*time.Second, allCopies)
+		g.unreachable.Delete("e:1")
+		g.expectRoutes(t, reportTTL+2*time.Second, withoutACopy)
+	})
+}
