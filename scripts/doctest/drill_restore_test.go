@@ -132,6 +132,24 @@ func drillRestoreWithOneDiskLost(d *drill) {
 	d.run("floe token remove removed")
 	restoreWithout("n1")
 	d.runFailing("floe topics --token-file removed.token", "unknown token")
+
+	// All disks are lost, and the service manager starts the nodes empty. The operator omits the flag at first.
+	const stopAll = "stop n1\nstop n2\nstop n3"
+	d.runLines(stopAll + "\nrm -r n1 n2 n3")
+	for i, host := range threeHosts { // on other addresses, so that they accept no events
+		d.runLines(fmt.Sprintf("floe start --id n%d --bind %s0 --data n%[1]d", i+1, host))
+	}
+	d.runLines(stopAll)
+	restore := d.open("backup-and-recovery.md#restore-into-stopped-nodes")
+	d.run(restore.command("--data n1") + " 2>&1 | grep 'repeat this restore with --with-access'")
+	restore.with("--yes", "--yes "+restore.quote("--with-access")).follow()
+	start()
+	d.retry("floe status --addr 127.0.0.3 | grep 'is alone'")
+	d.runLines(strings.ReplaceAll(join, "floe join", "floe join --join-token spent"))
+	d.check("restore after an empty start", outage)
+	for _, host := range threeHosts {
+		d.runFailing("env -u FLOE_TOKEN_FILE floe destroy A --yes --addr "+host, "token")
+	}
 }
 
 // drillRestoreOverMovedSubscriber restores a backup that has a durable subscriber's earlier port.

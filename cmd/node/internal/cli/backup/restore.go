@@ -57,6 +57,8 @@ type restoreResult struct {
 	api.Restored
 	// Saved is the file or directory that has the replaced state.
 	Saved string `json:"saved,omitempty"`
+
+	restricted bool // the restored directory has tokens, grants, revocations or the access default deny
 }
 
 func runRestore(ctx context.Context, s *command.Session, c *command.Call) error {
@@ -91,13 +93,11 @@ func runRestore(ctx context.Context, s *command.Session, c *command.Call) error 
 	if err != nil || c.DryRun() {
 		return err
 	}
-	if warning := accessWarning(file.header, result.Access, c.Bool("with-access")); warning != "" {
-		if offline && !c.Bool("with-access") {
-			warning = "a readable directory keeps its own tokens and grants, and needs no --with-access; " + warning
-		}
-		if offline {
-			warning += "; wait with that until all nodes have joined, because another may bring newer tokens and grants"
-		}
+	warning := accessWarning(file.header, result.Access, c.Bool("with-access"))
+	if offline {
+		warning = dirAccessWarning(file.header, result, c.Bool("with-access"))
+	}
+	if warning != "" {
 		defer s.Warn("warning", errors.New(warning))
 	}
 	if warning := takeoverWarning(result.Restored, offline); warning != "" {
@@ -123,7 +123,7 @@ func printRestored(s *command.Session, c *command.Call, r restoreResult) {
 		printTakeover(s, *t)
 	}
 	if command.UsesDataDir(c.Flags) {
-		s.Linef("run the same command on any other node of the new cluster, then start them all")
+		s.Linef("restore the same file on any other node of the new cluster, then start them all")
 	}
 }
 

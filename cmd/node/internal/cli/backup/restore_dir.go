@@ -34,7 +34,7 @@ func restoreIntoDir(ctx context.Context, s *command.Session, c *command.Call, fi
 	if err != nil {
 		return restoreResult{}, fmt.Errorf("%w; nothing was changed", err)
 	}
-	if restricted := h.Deny || h.Tokens+h.Grants+h.Revoked > 0; withAccess && restricted && !h.Access {
+	if restricted := len(restrictionsOf(h)) > 0; withAccess && restricted && !h.Access {
 		return restoreResult{}, errors.New("the backup lacks its cluster's tokens and grants, " +
 			"because it was not taken with the role cluster; nothing was changed")
 	}
@@ -83,7 +83,8 @@ func restoreIntoDir(ctx context.Context, s *command.Session, c *command.Call, fi
 		return restoreResult{}, err
 	}
 	links, subscribers := state.Graph.Totals()
-	return restoreResult{Saved: saved, Restored: api.Restored{
+	restricted := state.HasRights() || state.Grants.Len() > 0 || !state.Grants.Policy().IsZero()
+	return restoreResult{Saved: saved, restricted: restricted, Restored: api.Restored{
 		From: h.ClusterID, FromIndex: h.Index, Index: state.Index, Digest: state.Digest().String(),
 		Topics: h.Topics, Links: links, Subscribers: subscribers, Routes: h.Routes, MEIDs: h.MEIDs,
 		Access: accessInDir(c, cmp.Or(r.Replaced, &fsm.View{}), content, state), Takeover: takeover,
