@@ -42,14 +42,18 @@ func TestPublishingDuringChanges(t *testing.T) {
 	g := newGroup()
 	g.create("a", "b")
 	g.link("a", "b", 0)
+	g.subscribe("a", "first")
 	h := New(Config{Group: g, Opener: discard{}})
 	ctx, stop := context.WithCancel(context.Background())
-	var run, publishers sync.WaitGroup
+	var run, started, publishers sync.WaitGroup
 	run.Go(func() { h.Run(ctx) })
 	var done atomic.Bool
 	for range 2 {
+		started.Add(1)
 		publishers.Go(func() {
 			ev := event("x", nil)
+			h.Topic("a").Publish(ev, nil)
+			started.Done()
 			for !done.Load() {
 				h.Topic("a").Publish(ev, nil)
 				h.Topic("a").PublishTo(topics.Identity{Name: "3"}, ev, nil)
@@ -57,6 +61,7 @@ func TestPublishingDuringChanges(t *testing.T) {
 			}
 		})
 	}
+	started.Wait()
 	for i := range 300 {
 		id := fmt.Sprint(i % 7)
 		g.subscribe("a", id)
