@@ -78,7 +78,7 @@ const (
 	//   - the record of which receivers an ended policy has covered ([View.MayHaveDurableBacklog])
 	Version8 = 8
 
-	// Version9 is the cluster version of the next release. It adds:
+	// Version9 is the cluster version of release v0.8.0. It adds:
 	//   - unreachable xApps that leave every derived route, even as its last receiver
 	//   - the optional field LastSeen in the reply to the peer call credentials.presented; older nodes ignore it, so it is
 	//     used before the cluster has this version

@@ -148,25 +148,27 @@ func drillUpgrade(d *drill) {
 	restart := func(step, path string, ids ...string) {
 		for _, id := range ids {
 			d.runLines(path + bootstrap.command("--id "+id))
-			d.retry(upgrade.quote("floe status --check"))
+			d.retry(upgrade.quote("floe ready") + " --addr " + threeHosts[id[1]-'1'])
+			d.retry(upgrade.quote("floe status") + " --check")
 			d.check(step+" "+id, failover)
 		}
 	}
 	d.run(upgrade.quote("floe backup floe.backup"))
 	savedRoute := d.rmr.route()
 	restart("upgrade", newPath, "n1", "n2")
-	d.open("upgrades.md#downgrade") // it has no commands of its own
+	downgrade := d.open("upgrades.md#downgrade")
 	restart("downgrade", oldPath, "n2", "n1")
 	restart("upgrade", newPath, "n1", "n2", "n3")
 	d.run("export " + newPath)
 	d.run(upgrade.quote("floe members"))
 	d.run(upgrade.quote("floe status --json") + " | grep " + upgrade.quote("cluster_version"))
 	d.check("upgrade the client", unnoticed)
+	restart("downgrade after the last node", oldPath, "n3", "n2", "n1") // both have the same cluster version
 
 	d.runLines("stop n1\nstop n2\nstop n3\nrm -r n1 n2 n3\nexport " + oldPath)
 	d.allowRouteChange()
 	bootstrap.follow()
-	d.run("floe restore floe.backup")
+	d.run("floe restore floe.backup " + downgrade.quote("--with-access"))
 	d.awaitRoute("downgrade by a restore", savedRoute)
 	d.check("downgrade by a restore", outage)
 }

@@ -61,6 +61,7 @@ var fixturesSince = map[string][]string{
 	"v0.5.0": {"durable.spool.tar.gz", "handover.tar.gz", "icebox.tar.gz", "export", "recording.jsonl"},
 	"v0.6.0": {"failed.tar.gz", "ended.tar.gz", "restored.tar.gz", "replicas.tar.gz", "undo.tar.gz"},
 	"v0.7.0": {"window.spool.tar.gz", "durable.window.spool.tar.gz", "withdrawn.tar.gz"},
+	"v0.8.0": {"aside.tar.gz", "hosts.tar.gz"},
 }
 
 // forEachFixture marks the test as parallel, and checks the fixtures with a suffix one after the other.
@@ -102,6 +103,7 @@ func TestReleaseFixturesExist(t *testing.T) {
 				r.writeWindow(t, r.file("durable.window.spool.tar.gz"), "--durable", "--keep", fixtureKeep)
 			})
 			t.Run("withdrawn", r.writeWithdrawn)
+			t.Run("aside", r.writeSetAside)
 		}
 		suffixes = append(suffixes, fixturesSince[r.name]...)
 		for _, suffix := range suffixes {
