@@ -74,8 +74,10 @@ func TestReadersNeverSeePartialLoad(t *testing.T) {
 	kept, before := n.View(), n.text()
 	parts := fsm.RouteParts(trimmedBlocks(manyRoutes(9000, 25_000)))
 	over, mixed := make(chan struct{}), make(chan string, 1)
+	reading := make(chan struct{})
 	go func() {
 		defer close(mixed)
+		close(reading)
 		for {
 			s := n.View().Routes.State()
 			if routes, meids := s.Table.Len(), s.MEIDs.Len(); !(routes == 2 && meids == 3) && !(routes == 9000 && meids == 25_002) {
@@ -93,6 +95,7 @@ func TestReadersNeverSeePartialLoad(t *testing.T) {
 			}
 		}
 	}()
+	<-reading
 	n.stage(1, parts)
 	r := n.op(fsm.CommitRoutes{Load: 1, Parts: len(parts)})
 	close(over)

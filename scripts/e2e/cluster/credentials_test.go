@@ -59,6 +59,7 @@ func TestCertificateReloadFailsNoCalls(t *testing.T) {
 		}
 		called <- done
 	}()
+	waitUntil(t, "first call", func() bool { return len(topicNames(t, first, with...)) > 0 })
 	for _, n := range c.Nodes {
 		serial := func(address string) string { return certSerial(t, address, filepath.Join(dir, "n2")) }
 		old := serial(n.Peer())
