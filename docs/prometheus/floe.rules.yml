@@ -264,7 +264,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} can't give {{ $labels.app }} its route table"
-          description: "It is down, or routes by an old table. `floe routes apps` has the error. If it will not return, run `floe routes forget {{ $labels.app }}`."
+          description: "It is down, or routes by an old table. `floe routes apps` has the error. If it will not return, remove it at its manager, and run `floe routes forget {{ $labels.app }}`."
       - alert: FloeAppBehind
         expr: |
           floe_table_version - on (job, instance) group_right () floe_app_version_answered > 0
