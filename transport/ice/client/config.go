@@ -64,6 +64,8 @@ type Config struct {
 	// RepliedElsewhere, if set, reports whether the process of a proxy has replied to another node within the given time,
 	// and how many other nodes there are.
 	RepliedElsewhere func(ctx context.Context, proxy []byte, within time.Duration) (replied bool, others int)
+	// Confirm, if set, has the other voters call [Client.Probe] before a subscriber's connection times out.
+	Confirm delivery.Confirm
 	// IdleTimeout is the time after which an idle connection is closed. The default is 60s.
 	IdleTimeout time.Duration
 	// FlushInterval is how long events for batch subscribers are buffered. The default is 1s.

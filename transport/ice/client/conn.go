@@ -53,10 +53,12 @@ type conn struct {
 	probing           atomic.Bool  // set while a probe is in flight
 	lastProbe         atomic.Int64 // when the last probe began
 	lastGreeting      atomic.Int64 // when the process last accepted a connection
+	lastVouched       atomic.Int64 // when another voter last vouched for the process, or 0
 
 	// These fields are only used by check.
 	acks           ackMonitor
 	lastSending    time.Time       // see sinceSending
+	lastAsked      time.Time       // see askVoters
 	firstSeen      map[int32]int64 // when (see monotime) expireCalls first saw each pending request
 	fastRetransmit bool            // whether the retransmission interval is currently capped
 

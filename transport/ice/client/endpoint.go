@@ -24,6 +24,10 @@ func addressOf(e *proto.Endpoint) address {
 	return address{kind: e.Type, host: cmp.Or(e.Host, "127.0.0.1"), port: e.Port, resource: e.Resource}
 }
 
+func (a address) endpoint() proto.Endpoint {
+	return proto.Endpoint{Type: a.kind, Host: a.host, Port: a.port, Resource: a.resource, Timeout: -1}
+}
+
 func (a address) hostPort() string { return net.JoinHostPort(a.host, strconv.Itoa(int(a.port))) }
 
 func (a address) datagram() bool { return a.kind == proto.EndpointUDP }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -12,8 +13,8 @@ import (
 //
 //  1. All events for an endpoint share one connection, as in IceStorm. A busy process would close a second one as idle.
 //  2. A process is alive if anything came from it within the timeout: a reply, a heartbeat, or the greeting on a probe
-//     connection. See aliveWithin. A reply, a write, a close and a new connection wait for as long as that holds, and a
-//     voter vouches for the process by the same test.
+//     connection. See aliveWithin. A reply, a write, a close and a new connection wait for as long as that holds. The
+//     other voters vouch for the process by the same test, because its only thread may be working for one of them.
 //  3. The policy's Retry counts only once the event can have been read. See canHaveRead.
 //
 // Probes are needed because a working process can be silent. TCP keeps the window of a slow reader shut for minutes, and
@@ -43,7 +44,9 @@ func (c *conn) canHaveRead(id int32) bool {
 // keepsWaiting reports whether to go on with a reply, a write or a close that has taken the given timeout. The replies to
 // other nodes that survey has found count too.
 func (c *conn) keepsWaiting(timeout time.Duration) bool {
-	return c.aliveWithin(timeout) || elapsed(c.excused.Load()) < timeout
+	vouchedAt := c.lastVouched.Load()
+	isVouchedFor := vouchedAt != 0 && elapsed(vouchedAt) < 2*probeInterval(timeout) // askVoters renews it
+	return c.aliveWithin(timeout) || isVouchedFor || elapsed(c.excused.Load()) < timeout
 }
 
 // keepsWriting is keepsWaiting for a write. A link needs a reply, because it may fare better on another connection.
@@ -65,17 +68,46 @@ func (c *conn) probeIfLate() {
 	if !c.servesSubscribers.Load() {
 		return
 	}
-	isDue := func(waitingSince int64, timeout time.Duration) bool {
-		return elapsed(max(waitingSince, c.lastProbe.Load())) >= probeInterval(c.timeout(timeout))
-	}
 	timeouts := &c.client.config.Timeouts
-	unansweredSince, owesReply := c.unansweredSince()
-	replyIsLate := owesReply && isDue(unansweredSince, timeouts.Silence)
-	blockedSince := c.blockedSince.Load()
-	writerIsLate := blockedSince != 0 && isDue(blockedSince, timeouts.Stall)
-	if replyIsLate || writerIsLate {
+	if since, owesReply := c.unansweredSince(); owesReply {
+		c.seekSignOfLife(elapsed(since), c.timeout(timeouts.Silence))
+	}
+	if since := c.blockedSince.Load(); since != 0 {
+		c.seekSignOfLife(elapsed(since), c.timeout(timeouts.Stall))
+	}
+}
+
+// seekSignOfLife probes the process at intervals. If the wait is about to time out, it also asks the other voters.
+func (c *conn) seekSignOfLife(waited, timeout time.Duration) {
+	interval := probeInterval(timeout)
+	if waited >= interval && elapsed(c.lastProbe.Load()) >= interval {
 		c.startProbe()
 	}
+	almost := timeout - 2*interval
+	if waited >= almost && !c.aliveWithin(almost) && time.Since(c.lastAsked) >= interval {
+		c.lastAsked = time.Now()
+		c.askVoters(interval)
+	}
+}
+
+// askVoters asks in the background whether the process is alive for another voter. The response does not count for
+// aliveWithin, or the voters would keep a dead process alive for each other.
+func (c *conn) askVoters(limit time.Duration) {
+	confirm := c.client.config.Confirm
+	subscribers := c.subscribers()
+	if confirm == nil || len(subscribers) == 0 {
+		return
+	}
+	proxy := subscribers[0].proxy
+	proxy.Endpoints = []proto.Endpoint{c.address.endpoint()} // its other endpoints may belong to other processes
+	c.client.start(func() {
+		ctx, cancel := context.WithTimeout(c.client.ctx, limit)
+		defer cancel()
+		alive, _ := confirm(ctx, proto.AppendProxy(nil, &proxy, proto.Encoding11))
+		if alive {
+			c.lastVouched.Store(monotime.Now())
+		}
+	})
 }
 
 // startProbe opens and closes another connection in the background, unless a probe is already in flight.

@@ -28,6 +28,8 @@ type slowProcess struct {
 	at      proto.Endpoint
 	first   net.Conn
 	catchUp func()
+
+	vouchedFor atomic.Bool // the response of the other voters
 }
 
 type unreadConn struct {
@@ -68,7 +70,11 @@ func newSlowProcess(t *testing.T, kind proto.EndpointType, mode proto.ProxyMode)
 	t.Cleanup(p.catchUp)
 	budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 16 << 20})
 	t.Cleanup(budget.Close)
-	p.fixture = newFixture(t, Config{TLS: func() *tls.Config { return &tls.Config{RootCAs: pool} }}, delivery.Config{Budget: budget})
+	config := Config{
+		TLS:     func() *tls.Config { return &tls.Config{RootCAs: pool} },
+		Confirm: func(context.Context, []byte) (reachable, asked bool) { return p.vouchedFor.Load(), true },
+	}
+	p.fixture = newFixture(t, config, delivery.Config{Budget: budget})
 	p.client.dialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		nc, err := memnet.For(t).DialContext(ctx, network, address)
 		if err != nil {
@@ -366,6 +372,47 @@ func TestVoterVouchesForAProcessWhileItSendsHeartbeats(t *testing.T) {
 			wantEqual(t, reachable(p.at), false)
 		})
 	}
+}
+
+func TestSilentProcessKeepsItsConnectionWhileAVoterVouchesForIt(t *testing.T) {
+	for name, tt := range map[string]struct {
+		mode   proto.ProxyMode
+		events int
+	}{
+		"late reply": {mode: proto.Twoway, events: 10},
+		"late write": {mode: proto.Oneway, events: 600},
+		"late close": {mode: proto.Oneway, events: 10},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, tt.mode)
+			p.vouchedFor.Store(true)
+			p.burst(tt.events)
+			first := p.client.connections()[0]
+			p.freeze()
+			virtualSleep(10 * time.Minute)
+			wantEqual(t, first.currentState() == connLost, false)
+
+			proxy := proxyTo(tt.mode, p.at)
+			vouchesInTurn := p.client.Probe(t.Context(), proto.AppendProxy(nil, &proxy, proto.Encoding11))
+			wantEqual(t, vouchesInTurn, false)
+
+			p.vouchedFor.Store(false)
+			virtualSleep(80 * time.Second)
+			wantEqual(t, first.currentState(), connLost)
+		})
+	}
+}
+
+func TestVoterDoesNotVouchForAFrozenProcessByAnotherEndpointOfItsProxy(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		frozen, healthy := newServer(t, freezes), newServer(t)
+		voter := newClient(t, Config{})
+		confirm := func(ctx context.Context, proxy []byte) (reachable, asked bool) { return voter.Probe(ctx, proxy), true }
+		st := newFixture(t, Config{Confirm: confirm, Selection: Selection{Ordered: true}}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Twoway, frozen.endpoint(), healthy.endpoint()), retry("-1"))
+		st.publish("e")
+		becomesTrue(t, "the event times out", time.Minute, 62*time.Second, func() bool { return st.receiver().Lost() == 1 })
+	})
 }
 
 func TestVoterVouchesForASlowReaderWhosePingWaits(t *testing.T) {

@@ -44,7 +44,7 @@ func (n *Node) makeDelivery() error {
 	n.sender = n.communicator().newClient(client.Config{
 		Log: n.log.Named("delivery"), Locator: locator, Clusters: remote, PeerPorts: remote,
 		Locate: remote.locate, Entrances: remote, LastReceiver: n.federation.LastReceiver,
-		Origin: n.cluster.ID(), Heartbeat: o.IceHeartbeat, RepliedElsewhere: n.repliedElsewhere,
+		Origin: n.cluster.ID(), Heartbeat: o.IceHeartbeat, RepliedElsewhere: n.repliedElsewhere, Confirm: askVoters(n.cluster),
 		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval,
 		MessageSizeMax: o.MessageSizeMax, Timeouts: o.IceService.Timeouts, Discovery: n.newDiscovery(),
 		LinkMessageSizeMax: o.LinkMessageSizeMax, QueueMemory: int(memory),
