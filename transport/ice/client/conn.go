@@ -81,7 +81,7 @@ type conn struct {
 	// The times (see monotime) of the last read, the last write, and the last request or reply. Heartbeats do not
 	// update lastUse.
 	lastRead, lastWrite, lastUse atomic.Int64
-	lastTwoway                   atomic.Int64 // when a request that awaits a reply was last written
+	lastTwoway                   atomic.Int64 // when a write last restarted the wait for a reply; see restartsWait
 }
 
 type connState int

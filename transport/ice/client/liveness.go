@@ -57,6 +57,13 @@ func (c *conn) keepsWriting(timeout time.Duration) bool {
 	return c.keepsWaiting(timeout)
 }
 
+// restartsWait reports whether writing b starts the timeout for a reply again. For a subscriber, only twoway events do, and
+// its window limits them. Oneway events or the pings of [Client.Probe] could keep a frozen process forever.
+func (c *conn) restartsWait(b *batch) bool {
+	isTwowayEvent := func(e entry) bool { return e.id != 0 && e.event != nil }
+	return !c.servesSubscribers.Load() || slices.ContainsFunc(b.entries, isTwowayEvent)
+}
+
 // probeInterval returns the time before the first probe, and between probes. It is below a quarter of the timeout, because
 // Ice 3.7 can take three quarters to resume its heartbeats once its last thread is busy.
 func probeInterval(timeout time.Duration) time.Duration {

@@ -415,6 +415,28 @@ func TestVoterDoesNotVouchForAFrozenProcessByAnotherEndpointOfItsProxy(t *testin
 	})
 }
 
+func TestVotersThatAskEachOtherRemoveAFrozenSubscriber(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t, always(holdReply))
+		var voters [2]*fixture
+		for i := range voters {
+			confirm := func(ctx context.Context, proxy []byte) (reachable, asked bool) {
+				return voters[1-i].client.Probe(ctx, proxy), true
+			}
+			voters[i] = newFixture(t, Config{Confirm: confirm}, delivery.Config{})
+		}
+		for _, voter := range voters {
+			voter.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
+			voter.publish("e")
+		}
+		virtualSleep(time.Second)
+		s.set(func(s *server) { s.skipValidate = true })
+		becomesTrue(t, "both remove it", 59*time.Second, 80*time.Second, func() bool {
+			return !voters[0].group.subscribed("s") && !voters[1].group.subscribed("s")
+		})
+	})
+}
+
 func TestVoterVouchesForASlowReaderWhosePingWaits(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)

@@ -155,8 +155,7 @@ func (c *conn) finishWrite(b *batch, n int, err error) {
 	c.recent.add(now, n)
 	c.lastWrite.Store(now)
 	c.lastUse.Store(now)
-	onlyOneway := c.servesSubscribers.Load() && countOneway(b.entries) == len(b.entries)
-	if !onlyOneway {
+	if c.restartsWait(b) {
 		c.lastTwoway.Store(now)
 	}
 	b.report(n)
