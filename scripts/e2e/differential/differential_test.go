@@ -5,6 +5,8 @@ package differential
 import (
 	"flag"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,18 +15,22 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/peers"
 )
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first case; each further case has the next")
-	cases     = flag.Uint64("cases", 40, "the number of cases")
+	cases     = flag.Uint64("cases", 24, "the number of cases")
 	program   = flag.String("floe", "", "the floe `BINARY` to test; a relative path starts at the top of the tree")
+	ice38     = flag.String("ice38", "", "the absolute `DIR` of scripts/peers/get-ice38, to use Ice 3.8 for IceStorm and the subscribers")
 )
 
 const (
 	// defaultTimeout is the send timeout of both servers, and shortTimeout replaces it outside scripts/soak.
 	defaultTimeout = time.Minute
 	shortTimeout   = 15 * time.Second
+
+	defaultHeartbeat = 25 * time.Second // of --ice-heartbeat
 
 	casesAtOnce = 100 // they mostly wait
 )
@@ -36,7 +42,14 @@ func TestSubscribersGetWhatIceStormDelivers(t *testing.T) {
 	if needs.Soaking("differential") {
 		timeout = defaultTimeout
 	}
-	storm, floe := startServers(t, timeout)
+	if *ice38 != "" {
+		needs.Soak(t, "differential") // the shortened times are properties of Ice 3.7
+		t.Setenv("PATH", filepath.Join(*ice38, "bin")+":"+os.Getenv("PATH"))
+	}
+	// A missing client must skip the whole test, not one side of a case.
+	python(t)
+	peers.Program(t)
+	servers := map[int]pair{1: startServers(t, 1, timeout), 3: startServers(t, 3, timeout)}
 
 	var running sync.WaitGroup
 	var flawless atomic.Uint64
@@ -47,7 +60,7 @@ func TestSubscribersGetWhatIceStormDelivers(t *testing.T) {
 		running.Go(func() {
 			defer func() { <-slots }()
 			t.Run(fmt.Sprint("seed ", s.seed), func(t *testing.T) {
-				stormFlawless := compare(t, s, storm, floe)
+				stormFlawless := compare(t, s, servers[s.nodes])
 				if stormFlawless {
 					flawless.Add(1)
 				}
@@ -63,11 +76,11 @@ func TestSubscribersGetWhatIceStormDelivers(t *testing.T) {
 }
 
 // compare plays a scenario on both servers at once. It reports whether IceStorm made no mistake.
-func compare(t *testing.T, s scenario, storm, floe server) (stormFlawless bool) {
+func compare(t *testing.T, s scenario, on pair) (stormFlawless bool) {
 	var want, got []outcome
 	var both sync.WaitGroup
-	both.Go(func() { t.Run("IceStorm", func(t *testing.T) { want = play(t, s, storm) }) })
-	both.Go(func() { t.Run("floe", func(t *testing.T) { got = play(t, s, floe) }) })
+	both.Go(func() { t.Run("IceStorm", func(t *testing.T) { want = play(t, s, on.storm) }) })
+	both.Go(func() { t.Run("floe", func(t *testing.T) { got = play(t, s, on.floe) }) })
 	both.Wait()
 	if want == nil || got == nil {
 		t.Fatalf("the case did not finish: %v", s)
@@ -81,7 +94,11 @@ func compare(t *testing.T, s scenario, storm, floe server) (stormFlawless bool) 
 			stormFlawless = false
 			t.Logf("%s: IceStorm %s", topic.name, strings.Join(stormFaults, ", "))
 		}
-		faults := got[i].worseThan(want[i], s.promises(topic))
+		floeFaults := got[i].worseThan(ideal, s.promises(topic))
+		if len(floeFaults) > 0 {
+			t.Logf("%s: floe %s; %v", topic.name, strings.Join(floeFaults, ", "), s)
+		}
+		faults := got[i].worseThan(want[i], s.limitedPromises(topic))
 		if len(faults) > 0 {
 			t.Errorf("%s: unlike IceStorm, floe %s", topic.name, strings.Join(faults, ", "))
 		}

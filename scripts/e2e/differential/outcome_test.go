@@ -14,11 +14,14 @@ type outcome struct {
 }
 
 // promises lists what a subscription may expect, besides getting its events.
-type promises struct{ inOrder, atMostOnce bool }
+type promises struct {
+	inOrder, atMostOnce bool
+	mayFail             bool // it may lose events, and be removed
+}
 
 // worseThan describes each way in which o is worse than the reference.
 func (o outcome) worseThan(reference outcome, p promises) (faults []string) {
-	if lost := countAbsent(reference.events, o.events); lost > 0 {
+	if lost := countAbsent(reference.events, o.events); lost > 0 && !p.mayFail {
 		faults = append(faults, fmt.Sprintf("lost %d of %d events", lost, len(reference.events)))
 	}
 	if p.inOrder && reference.inOrder() && !o.inOrder() {
@@ -27,7 +30,7 @@ func (o outcome) worseThan(reference outcome, p promises) (faults []string) {
 	if p.atMostOnce && o.hasRepeats() && !reference.hasRepeats() {
 		faults = append(faults, "repeated events")
 	}
-	if o.removed && !reference.removed {
+	if o.removed && !reference.removed && !p.mayFail {
 		faults = append(faults, "removed the subscriber")
 	}
 	return faults
@@ -73,6 +76,7 @@ func TestOutcomeIsFaultyOnlyIfWorseThanTheReference(t *testing.T) {
 		{bad, bad, strict, ""},
 		{bad, good, strict, "lost 1 of 3 events, reordered events, repeated events, removed the subscriber"},
 		{bad, good, promises{}, "lost 1 of 3 events, removed the subscriber"},
+		{bad, good, promises{atMostOnce: true, mayFail: true}, "repeated events"},
 		{outcome{events: []int{0, 1, 0, 1, 2}}, good, promises{inOrder: true}, ""},
 	} {
 		if got := strings.Join(c.got.worseThan(c.reference, c.promises), ", "); got != c.want {

@@ -2,6 +2,8 @@ package differential
 
 import (
 	"fmt"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -20,16 +22,16 @@ func play(t *testing.T, s scenario, on server) []outcome {
 		on.publish(t, topic, topic.burst, topic.late)
 	}
 	s.phases[1].pass(subscriber)
-	subscriber.Behave("ok")
-	awaitEvents(subscriber, s.topics, costLevels, on.timeout/4)
+	subscriber.Send("full speed")
+	awaitEvents(subscriber, s, costLevels, on.timeout/4)
 
 	// A server may notice a lost connection only at the next event.
 	for _, topic := range s.topics {
 		on.publish(t, topic, topic.burst+topic.late, costLevels)
 	}
-	events := awaitEvents(subscriber, s.topics, 0, on.timeout*3/2)
+	events := awaitEvents(subscriber, s, 0, on.timeout*3/2)
 	if subscriber.Ended() {
-		t.Fatal("the subscriber has exited")
+		t.Fatalf("the subscriber has exited with code %d", subscriber.Wait())
 	}
 	var outcomes []outcome
 	for _, topic := range s.topics {
@@ -39,7 +41,7 @@ func play(t *testing.T, s scenario, on server) []outcome {
 }
 
 // start creates the topics and the subscriber, and publishes the bursts.
-func start(t *testing.T, s scenario, on server) *peers.Subscriber {
+func start(t *testing.T, s scenario, on server) *peers.Process {
 	on.starting.Lock()
 	defer on.starting.Unlock()
 	for _, topic := range s.topics {
@@ -52,26 +54,42 @@ func start(t *testing.T, s scenario, on server) *peers.Subscriber {
 	return subscriber
 }
 
-func subscribe(t *testing.T, s scenario, on server) *peers.Subscriber {
-	var names, modes []string
-	for _, topic := range s.topics {
-		names = append(names, topic.name)
-		modes = append(modes, topic.mode)
-	}
+func subscribe(t *testing.T, s scenario, on server) *peers.Process {
 	// The server remembers the subscribers of finished cases, so a port must not be used again.
 	endpoint := fmt.Sprintf("%s -h 127.0.0.1 -p %d", s.transport, peers.FreePort(t, "127.0.0.1"))
-	return peers.Subscribe(t, on.Service, peers.CPP, strings.Join(names, ","),
-		"--Ice.Config="+on.subscriberConfig,
-		"--identity", fmt.Sprint("s", s.seed),
-		"--mode", strings.Join(modes, ","),
-		"--endpoints", endpoint,
+	args := []string{"subscriber.py",
+		"--config", on.subscriberConfig,
+		"--manager", on.nodes[0].Manager,
+		"--endpoint", endpoint,
 		"--threads", fmt.Sprint(s.threads),
-		"--qos", fmt.Sprint("retryCount=", s.retryCount),
-		"--behaviour", fmt.Sprint("slow:", s.work.Milliseconds()))
+		"--retry-count", fmt.Sprint(s.retryCount),
+		"--work", fmt.Sprint(s.work.Seconds()),
+	}
+	if s.asynchronous {
+		args = append(args, "--asynchronous")
+	}
+	if s.long.work > 0 {
+		event := fmt.Sprint(s.topics[0].name, " ", s.long.number)
+		args = append(args, "--long-event", event, "--long-work", fmt.Sprint(s.long.work.Seconds()))
+	}
+	for _, topic := range s.topics {
+		args = append(args, topic.name+"="+topic.mode)
+	}
+	subscriber := peers.Server(t, python(t), args...)
+	subscriber.WaitLine("ready")
+	return subscriber
+}
+
+// python returns an interpreter with the version of Ice under test.
+func python(t *testing.T) string {
+	if *ice38 != "" {
+		return filepath.Join(*ice38, "bin", "python3")
+	}
+	return peers.PythonWithIce(t)
 }
 
 // pass lets the phase go by. Its times are inputs of the case, so there is no condition to wait for.
-func (p phase) pass(subscriber *peers.Subscriber) {
+func (p phase) pass(subscriber *peers.Process) {
 	time.Sleep(p.length)
 	if p.pause > 0 {
 		subscriber.Signal(syscall.SIGSTOP)
@@ -80,22 +98,29 @@ func (p phase) pass(subscriber *peers.Subscriber) {
 	}
 }
 
-// awaitEvents waits until the subscriber has all events but the unpublished last ones of each topic, or until no event
-// has come for the time quiet. It returns the numbers of the events by topic.
-func awaitEvents(subscriber *peers.Subscriber, topics []topic, unpublished int, quiet time.Duration) map[string][]int {
+// awaitEvents waits until the subscriber has finished its long event and has all events but the unpublished last ones
+// of each topic, or until it has been idle for the time quiet. It returns the numbers of the events by topic.
+func awaitEvents(subscriber *peers.Process, s scenario, unpublished int, quiet time.Duration) map[string][]int {
+	events := map[string][]int{}
+	finished := s.long.work == 0
+	printed := 0
 	for {
-		printed := len(subscriber.Lines())
-		events := map[string][]int{}
-		for _, e := range subscriber.Events() {
-			if e.Ours { // a damaged event counts as lost
-				events[e.Topic] = append(events[e.Topic], e.Seq)
+		for _, line := range subscriber.Lines()[printed:] {
+			printed++
+			words := strings.Fields(line)
+			switch words[0] {
+			case "finished":
+				finished = true
+			case "event":
+				number, _ := strconv.Atoi(words[2])
+				events[words[1]] = append(events[words[1]], number)
 			}
 		}
 		missing := 0
-		for _, topic := range topics {
+		for _, topic := range s.topics {
 			missing += countAbsent(topic.expected(topic.total()-unpublished), events[topic.name])
 		}
-		if missing == 0 {
+		if missing == 0 && finished {
 			return events
 		}
 		more := awaitMoreLines(subscriber, printed, quiet)
@@ -107,7 +132,7 @@ func awaitEvents(subscriber *peers.Subscriber, topics []topic, unpublished int, 
 
 // awaitMoreLines reports whether the subscriber printed more within the limit. It counts polls instead of reading the
 // clock, so that a stall of the machine does not use up the limit.
-func awaitMoreLines(subscriber *peers.Subscriber, printed int, limit time.Duration) bool {
+func awaitMoreLines(subscriber *peers.Process, printed int, limit time.Duration) bool {
 	polls := time.Tick(time.Second)
 	for range limit / time.Second {
 		<-polls

@@ -16,6 +16,16 @@ type scenario struct {
 	work       time.Duration // for each event
 	topics     []topic
 	phases     [2]phase
+	nodes      int // of floe, and replicas of IceStorm
+	// An asynchronous process takes each event at once. One further thread does the work, and replies.
+	asynchronous bool
+	long         longEvent
+}
+
+// longEvent is an event of the first topic that takes much longer than the others. If work is 0, there is none.
+type longEvent struct {
+	number int
+	work   time.Duration
 }
 
 // phase is a time of work, followed by a pause of the whole process.
@@ -25,6 +35,7 @@ type phase struct{ length, pause time.Duration }
 type topic struct {
 	name, mode string
 	durable    bool // only in floe
+	node       int  // the index of the node at which its events are published
 	size       int
 	burst      int
 	late       int // the number of events that are published after the first phase
@@ -52,10 +63,22 @@ func draw(seed uint64, timeout time.Duration) scenario {
 	for i := range pick(r, 1, 1, 2, 3) {
 		s.topics = append(s.topics, drawTopic(r, fmt.Sprintf("s%d-%d", seed, i)))
 	}
-	// The work on one event and a pause together stay below half of the timeout.
+	// The work on an ordinary event and a pause together stay below half of the timeout.
 	s.phases = [2]phase{
 		{length: percent(50, 130), pause: pick(r, 0, 0, percent(5, 40))},
 		{length: percent(70, 100), pause: pick(r, 0, 0, percent(5, 40))},
+	}
+	s.asynchronous = r.IntN(4) == 0
+	s.nodes = pick(r, 1, 1, 3)
+	for i := range s.topics {
+		s.topics[i].node = i % s.nodes
+	}
+	if r.IntN(2) == 0 {
+		// The first event finds a new connection, and the last before the second phase an idle or a full connection.
+		first := s.topics[0]
+		events := first.expected(first.burst + first.late)
+		s.long.number = pick(r, events[0], events[len(events)-1])
+		s.long.work = pick(r, percent(65, 90), percent(110, 170), percent(170, 250))
 	}
 	return s
 }
@@ -89,6 +112,10 @@ func (s scenario) promises(t topic) promises {
 
 func (s scenario) String() string {
 	text := fmt.Sprintf("%s, %d threads, retryCount %d, %v per event", s.transport, s.threads, s.retryCount, s.work)
+	text += fmt.Sprintf(", %d nodes, asynchronous %t", s.nodes, s.asynchronous)
+	if s.long.work > 0 {
+		text += fmt.Sprintf(", %v for event %d", s.long.work, s.long.number)
+	}
 	for _, p := range s.phases {
 		text += fmt.Sprintf("; works %v, pauses %v", p.length, p.pause)
 	}
