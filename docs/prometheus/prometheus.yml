@@ -9,5 +9,8 @@ rule_files:
 
 scrape_configs:
   - job_name: floe
+    # Under `floe access default deny`, alerts fire without a token, but name no topic, subscriber or link. For the names, run
+    # `floe token add prometheus --role read --publish '>' --out prometheus.token` and enable the next line.
+    # authorization: {credentials_file: prometheus.token}
     static_configs:
       - targets: ["10.0.0.1:7480", "10.0.0.2:7480", "10.0.0.3:7480"]

@@ -11,7 +11,7 @@ import (
 
 var everyOption = []string{"-f", chart + "/values-ric.yaml", "--set", "ric.config=x,routes=x,antiAffinity=required,storage.className=fast," +
 	"secrets.tls=a,secrets.gossip=b,secrets.joinTokens=c,serviceMonitor.enabled=true,serviceMonitor.labels.team=ran," +
-	"secrets.clustersCa=d,federation.serviceType=NodePort,federation.annotations.a=b," +
+	"secrets.clustersCa=d,federation.serviceType=NodePort,federation.annotations.a=b,serviceMonitor.tokenSecret=e," +
 	"podAnnotations.a=b,extraArgs[0]=--timing=wan,extraEnv[0].name=A,extraEnv[0].value=b"}
 
 func TestChartLints(t *testing.T) {
@@ -39,6 +39,20 @@ func TestChartRefusesBadValues(t *testing.T) {
 		// The first line of the error is the command, which has the value's name.
 		if _, stderr, _ := strings.Cut(fmt.Sprint(err), "\n"); !strings.Contains(stderr, want) {
 			t.Errorf("%s: got %v, want an error with %q", value, err, want)
+		}
+	}
+}
+
+func TestServiceMonitorSendsATokenOnlyIfASecretIsNamed(t *testing.T) {
+	t.Parallel()
+	for secret, want := range map[string]map[string]map[string]string{
+		"":        nil,
+		"scraper": {"credentials": {"name": "scraper", "key": "token"}},
+	} {
+		objects := render(t, "--set", "serviceMonitor.enabled=true,serviceMonitor.tokenSecret="+secret)
+		got := objects["ServiceMonitor/floe"].Spec.Endpoints[0].Authorization
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("authorization with the Secret %q (-want +got):\n%s", secret, diff)
 		}
 	}
 }

@@ -32,7 +32,10 @@ type object struct {
 			Spec     podSpec
 		}
 
-		Endpoints []struct{ Port string }
+		Endpoints []struct {
+			Port          string
+			Authorization map[string]map[string]string
+		}
 	}
 }
 

@@ -97,6 +97,8 @@ serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
+  # A Secret with a floe token under the key "token". Under "access default deny", metrics name topics only with one.
+  tokenSecret: ""
 
 # For helm template only: the pod on whose volume templates/recover.yaml runs floe recover.
 recover: ""

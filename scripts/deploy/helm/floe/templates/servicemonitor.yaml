@@ -17,4 +17,10 @@ spec:
       interval: {{ .Values.serviceMonitor.interval }}
       # floe's own "endpoint" label must win over the operator's.
       honorLabels: true
+      {{- with .Values.serviceMonitor.tokenSecret }}
+      authorization:
+        credentials:
+          name: {{ quote . }}
+          key: token
+      {{- end }}
 {{- end }}
