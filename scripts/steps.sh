@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Named and timed steps, and the build settings, for scripts/test, soak and flakes. Source it at the top of the tree.
 
-export PATH=$PATH:/usr/local/go/bin:/usr/sbin:/sbin
+export PATH=$PATH:/usr/local/go/bin:/usr/sbin:/sbin:$PWD/out/prometheus/usr/bin
 # This flag does not affect compiled packages, so the build cache is shared with scripts/run and a plain go test.
 export GOFLAGS="${GOFLAGS:-} -buildvcs=false"
 export GORACE=atexit_sleep_ms=0 # by default every process waits a second before it exits
@@ -74,7 +74,7 @@ dependencies() {
 
 # with_tests prepares a step that runs floe beside real clients.
 with_tests() {
-    dependencies test
+    dependencies test prometheus
     go build -o "$FLOE_TEST_BINARY" ./cmd/node
 }
 

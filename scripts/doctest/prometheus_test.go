@@ -5,19 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"floe/scripts/floetest"
-	"floe/scripts/floetest/linux"
 	"floe/scripts/floetest/needs"
 )
 
@@ -33,7 +27,6 @@ func promtool(t *testing.T, stdin string, args ...string) {
 
 // The rules and the configuration must be valid, and each alert must fire on its own condition and on no other.
 func TestAlertRulesPassPromtoolTests(t *testing.T) {
-	needs.Soak(t, "prometheus")
 	promtool(t, "", "check", "rules", "floe.rules.yml")
 	promtool(t, "", "check", "config", "prometheus.yml")
 	promtool(t, "", "test", "rules", "floe.test.yml")
@@ -100,7 +93,7 @@ func TestDashboardPanelsAreCompleteAndDoNotOverlap(t *testing.T) {
 // expressions returns the PromQL expressions of the dashboard, with its variables filled in, and of the alert rules.
 func expressions(t *testing.T) (panels []string, rules string) {
 	t.Helper()
-	values := strings.NewReplacer("$__rate_interval", "5s", "$job", "floe", "$instance", ".*")
+	values := strings.NewReplacer("$__rate_interval", "1m", "$job", "floe", "$instance", ".*")
 	d := grafana(t)
 	for _, p := range d.Panels {
 		for _, target := range p.Targets {
@@ -121,108 +114,11 @@ func expressions(t *testing.T) (panels []string, rules string) {
 	return panels, rules
 }
 
-// prometheus is a running Prometheus server.
-type prometheus struct {
-	t       *testing.T
-	address string
-}
-
-// startPrometheus starts a server that scrapes the targets every 500 ms until the test finishes. It loads floe's alert
-// rules, with every "for" shortened to one second.
-func startPrometheus(t *testing.T, targets []string) prometheus {
-	t.Helper()
-	dir := t.TempDir()
-	rules := regexp.MustCompile(`for: \w+`).ReplaceAllString(read(t, docs+"/prometheus/floe.rules.yml"), "for: 1s")
-	config := "global: {scrape_interval: 500ms, scrape_timeout: 500ms, evaluation_interval: 500ms}\nrule_files: [floe.rules.yml]\n" +
-		"scrape_configs: [{job_name: floe, static_configs: [{targets: ['" + strings.Join(targets, "', '") + "']}]}]\n"
-	for name, text := range map[string]string{"floe.rules.yml": rules, "prometheus.yml": config} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	p := prometheus{t, net.JoinHostPort(floetest.NewIP(t), "9090")}
-	log, err := os.Create(filepath.Join(dir, "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(needs.Tool(t, "prometheus"), "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(dir, "data"),
-		"--web.listen-address", p.address, "--log.level", "warn")
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{}, syscall.SIGKILL) // in case the test process is killed
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have exited already
-		_ = cmd.Wait()
-		_ = log.Close()
-		if b, err := os.ReadFile(log.Name()); t.Failed() && err == nil {
-			t.Logf("prometheus: %s", b)
-		}
-	})
-	p.await("to be ready", func() error {
-		if code, text := floetest.Get(p.address, "/-/ready"); code != 200 {
-			return fmt.Errorf("%d %s", code, text)
-		}
-		return nil
-	})
-	return p
-}
-
-func (p prometheus) await(what string, ok func() error) {
-	p.t.Helper()
-	floetest.Eventually(p.t, 2*floetest.Patience, func() error {
-		if err := ok(); err != nil {
-			return fmt.Errorf("waiting for Prometheus %s: %w", what, err)
-		}
-		return nil
-	})
-}
-
-// sample is one result of a query.
-type sample struct {
-	Metric map[string]string
-	Value  [2]any
-}
-
-func (s sample) value() float64 {
-	text, _ := s.Value[1].(string)
-	v, _ := strconv.ParseFloat(text, 64)
-	return v
-}
-
-// query evaluates an instant query.
-func (p prometheus) query(expr string) ([]sample, error) {
-	var response struct {
-		Status, Error string
-		Data          struct{ Result []sample }
-	}
-	_, text := floetest.Get(p.address, "/api/v1/query?query="+url.QueryEscape(expr))
-	if err := json.Unmarshal([]byte(text), &response); err != nil {
-		return nil, fmt.Errorf("%s: %w: %s", expr, err, text)
-	}
-	if response.Status != "success" {
-		return nil, fmt.Errorf("%s: %s", expr, response.Error)
-	}
-	return response.Data.Result, nil
-}
-
-// awaitValue waits until an expression has exactly one result, with the value want.
-func (p prometheus) awaitValue(expr string, want float64) {
-	p.t.Helper()
-	p.await("to have "+expr, func() error {
-		got, err := p.query(expr)
-		if err == nil && (len(got) != 1 || got[0].value() != want) {
-			err = fmt.Errorf("got %v, want %v", got, want)
-		}
-		return err
-	})
-}
-
 // A real Prometheus scrapes a three-node cluster and a separate node with TLS. It must have every metric that the
 // dashboard and the rules use, with correct values, and must raise an alert for a killed node until the node restarts.
 func TestPrometheusScrapesClusterAndAlertsOnKilledNode(t *testing.T) {
 	needs.Soak(t, "prometheus")
+	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	n := c.Nodes[0]
 	secured, metrics := startSecured(t)
@@ -235,8 +131,8 @@ func TestPrometheusScrapesClusterAndAlertsOnKilledNode(t *testing.T) {
 	for _, node := range c.Nodes {
 		targets = append(targets, node.HTTP())
 	}
-	p := startPrometheus(t, targets)
-	p.awaitValue(`sum(up)`, 4)
+	p := startPrometheus(t)
+	p.scrape(targets, "")
 
 	// Publish after Prometheus has started, so that it also sees the rates.
 	const events = 40
@@ -272,7 +168,7 @@ func TestPrometheusScrapesClusterAndAlertsOnKilledNode(t *testing.T) {
 	p.awaitValue(quiet, 0)
 	c.Nodes[2].Kill()
 	p.awaitValue(down, 1)
-	p.awaitValue(`count(ALERTS{alertname="FloeMajorityAtRisk",alertstate="firing"})`, 1)
+	p.awaitAlert(`alertname="FloeMajorityAtRisk"`)
 	p.awaitValue(`max(floe_node_alive{node="n3",instance!="`+c.Nodes[2].HTTP()+`"})`, 0)
 	c.Restart()
 	p.awaitValue(quiet, 0)
@@ -281,7 +177,7 @@ func TestPrometheusScrapesClusterAndAlertsOnKilledNode(t *testing.T) {
 
 // checkNames checks that Prometheus has every metric that the dashboard and the rules use, and that it accepts the
 // dashboard's expressions.
-func checkNames(t *testing.T, p prometheus) {
+func checkNames(t *testing.T, p *prometheus) {
 	t.Helper()
 	panels, rules := expressions(t)
 	_, text := floetest.Get(p.address, "/api/v1/label/__name__/values")
