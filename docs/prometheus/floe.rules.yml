@@ -85,7 +85,9 @@ groups:
           summary: "{{ $labels.instance }} does not reach node {{ $labels.node }}, although it is up"
           description: "Events between the two can be lost. `floe status` there has the error. The peer port must be open for TCP and UDP, both ways."
       - alert: FloeLeaderChanges
-        expr: increase(floe_leader_changes_total[15m]) > 4
+        # A node can count four changes in one rolling restart of three, and increase extrapolates that to a little more.
+        expr: increase(floe_leader_changes_total[15m]) > 5
+        for: 1m
         labels:
           severity: warning
         annotations:

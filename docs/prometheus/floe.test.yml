@@ -110,54 +110,54 @@ tests:
   - name: all is wrong
     interval: 15s
     input_series:
-      - {series: 'up{job="floe", instance="a"}', values: "1x620"}
-      - {series: 'up{job="floe", instance="b"}', values: "1x620"}
-      - {series: 'floe_node_info{job="floe", instance="a", node="n1", cluster="C", version="1"}', values: "1x620"}
-      - {series: 'floe_node_info{job="floe", instance="b", node="n2", cluster="C", version="2"}', values: "1x620"}
-      - {series: 'floe_leader{job="floe", instance="a"}', values: "0x620"}
-      - {series: 'floe_leader{job="floe", instance="b"}', values: "0x620"}
-      - {series: 'floe_ready{job="floe", instance="a"}', values: "0x620"}
-      - {series: 'floe_node_alive{job="floe", instance="a", node="n2"}', values: "0x620"}
-      - {series: 'floe_raft_commit_index{job="floe", instance="a"}', values: "5000x620"}
-      - {series: 'floe_applied_index{job="floe", instance="b"}', values: "3000x620"}
-      - {series: 'floe_leader_changes_total{job="floe", instance="a"}', values: "0+1x620"}
-      - {series: 'floe_gossip_health_score{job="floe", instance="a"}', values: "5x620"}
-      - {series: 'floe_state_differs{job="floe", instance="a"}', values: "1x620"}
-      - {series: 'floe_change_seconds_count{job="floe", instance="a", outcome="unknown"}', values: "0+1x620"}
-      - {series: 'floe_change_seconds_bucket{job="floe", instance="a", outcome="done", le="1.024"}', values: "0+1x620"}
-      - {series: 'floe_change_seconds_bucket{job="floe", instance="a", outcome="done", le="4.096"}', values: "0+10x620"}
-      - {series: 'floe_change_seconds_bucket{job="floe", instance="a", outcome="done", le="+Inf"}', values: "0+10x620"}
-      - {series: 'floe_store_failed{job="floe", instance="a"}', values: "1x620"}
-      - {series: 'floe_disk_full{job="floe", instance="a"}', values: "1x620"}
-      - {series: 'floe_disk_free_bytes{job="floe", instance="a"}', values: "20000000x620"}
-      - {series: 'floe_disk_reserve_bytes{job="floe", instance="a"}', values: "16000000x620"}
-      - {series: 'floe_store_stalled_seconds{job="floe", instance="a"}', values: "4x620"}
-      - {series: 'floe_store_write_seconds_total{job="floe", instance="a"}', values: "0+12x620"}
-      - {series: 'floe_events_dropped_total{job="floe", instance="a", face="ice", reason="queue_full"}', values: "0+5x620"}
-      - {series: 'floe_subscriber_state{job="floe", instance="a", topic="T", subscriber="s", state="retrying"}', values: "1x620"}
-      - {series: 'floe_subscriber_oldest_seconds{job="floe", instance="a", topic="T", subscriber="s"}', values: "90x620"}
-      - {series: 'floe_queue_memory_bytes{job="floe", instance="a"}', values: "200x620"}
-      - {series: 'floe_queue_memory_limit_bytes{job="floe", instance="a"}', values: "256x620"}
-      - {series: 'floe_spool_bytes{job="floe", instance="a"}', values: "3500x620"}
-      - {series: 'floe_spool_limit_bytes{job="floe", instance="a"}', values: "4096x620"}
-      - {series: 'floe_spool_errors_total{job="floe", instance="a"}', values: "0+1x620"}
-      - {series: 'floe_publishes_refused_total{job="floe", instance="a"}', values: "0+1x620"}
-      - {series: 'floe_link_state{job="floe", instance="a", topic="T", target="west/T", state="retrying"}', values: "1x620"}
-      - {series: 'floe_messages_dropped_total{job="floe", instance="a", reason="no_entry"}', values: "0+5x620"}
-      - {series: 'floe_endpoint_dead{job="floe", instance="a", endpoint="e:1"}', values: "1x620"}
-      - {series: 'floe_app_failing{job="floe", instance="a", app="x"}', values: "1x620"}
-      - {series: 'floe_table_version{job="floe", instance="a"}', values: "50x620"}
-      - {series: 'floe_app_version_answered{job="floe", instance="a", app="x"}', values: "40x620"}
-      - {series: 'floe_app_alarm{job="floe", instance="a", app="x"}', values: "1x620"}
-      - {series: 'floe_renewal_due_seconds{job="floe", instance="a", of="node"}', values: "100000x620"}
-      - {series: 'floe_connections_refused_total{job="floe", instance="a", listener="tcp"}', values: "0+1x620"}
-      - {series: 'floe_bad_input_total{job="floe", instance="a", listener="tcp"}', values: "0+5x620"}
-      - {series: 'process_start_time_seconds{job="floe", instance="a"}', values: "0+15x620"}
-      - {series: 'floe_access_denied_total{job="floe", instance="a", protocol="ice", permission="publish"}', values: "0+1x620"}
-      - {series: 'floe_warning{job="floe", instance="a", code="standby"}', values: "0x620"}
+      - {series: 'up{job="floe", instance="a"}', values: "1x80"}
+      - {series: 'up{job="floe", instance="b"}', values: "1x80"}
+      - {series: 'floe_node_info{job="floe", instance="a", node="n1", cluster="C", version="1"}', values: "1x80"}
+      - {series: 'floe_node_info{job="floe", instance="b", node="n2", cluster="C", version="2"}', values: "1x80"}
+      - {series: 'floe_leader{job="floe", instance="a"}', values: "0x80"}
+      - {series: 'floe_leader{job="floe", instance="b"}', values: "0x80"}
+      - {series: 'floe_ready{job="floe", instance="a"}', values: "0x80"}
+      - {series: 'floe_node_alive{job="floe", instance="a", node="n2"}', values: "0x80"}
+      - {series: 'floe_raft_commit_index{job="floe", instance="a"}', values: "5000x80"}
+      - {series: 'floe_applied_index{job="floe", instance="b"}', values: "3000x80"}
+      - {series: 'floe_leader_changes_total{job="floe", instance="a"}', values: "0+1x80"}
+      - {series: 'floe_gossip_health_score{job="floe", instance="a"}', values: "5x80"}
+      - {series: 'floe_state_differs{job="floe", instance="a"}', values: "1x80"}
+      - {series: 'floe_change_seconds_count{job="floe", instance="a", outcome="unknown"}', values: "0+1x80"}
+      - {series: 'floe_change_seconds_bucket{job="floe", instance="a", outcome="done", le="1.024"}', values: "0+1x80"}
+      - {series: 'floe_change_seconds_bucket{job="floe", instance="a", outcome="done", le="4.096"}', values: "0+10x80"}
+      - {series: 'floe_change_seconds_bucket{job="floe", instance="a", outcome="done", le="+Inf"}', values: "0+10x80"}
+      - {series: 'floe_store_failed{job="floe", instance="a"}', values: "1x80"}
+      - {series: 'floe_disk_full{job="floe", instance="a"}', values: "1x80"}
+      - {series: 'floe_disk_free_bytes{job="floe", instance="a"}', values: "20000000x80"}
+      - {series: 'floe_disk_reserve_bytes{job="floe", instance="a"}', values: "16000000x80"}
+      - {series: 'floe_store_stalled_seconds{job="floe", instance="a"}', values: "4x80"}
+      - {series: 'floe_store_write_seconds_total{job="floe", instance="a"}', values: "0+12x80"}
+      - {series: 'floe_events_dropped_total{job="floe", instance="a", face="ice", reason="queue_full"}', values: "0+5x80"}
+      - {series: 'floe_subscriber_state{job="floe", instance="a", topic="T", subscriber="s", state="retrying"}', values: "1x80"}
+      - {series: 'floe_subscriber_oldest_seconds{job="floe", instance="a", topic="T", subscriber="s"}', values: "90x80"}
+      - {series: 'floe_queue_memory_bytes{job="floe", instance="a"}', values: "200x80"}
+      - {series: 'floe_queue_memory_limit_bytes{job="floe", instance="a"}', values: "256x80"}
+      - {series: 'floe_spool_bytes{job="floe", instance="a"}', values: "3500x80"}
+      - {series: 'floe_spool_limit_bytes{job="floe", instance="a"}', values: "4096x80"}
+      - {series: 'floe_spool_errors_total{job="floe", instance="a"}', values: "0+1x80"}
+      - {series: 'floe_publishes_refused_total{job="floe", instance="a"}', values: "0+1x80"}
+      - {series: 'floe_link_state{job="floe", instance="a", topic="T", target="west/T", state="retrying"}', values: "1x80"}
+      - {series: 'floe_messages_dropped_total{job="floe", instance="a", reason="no_entry"}', values: "0+5x80"}
+      - {series: 'floe_endpoint_dead{job="floe", instance="a", endpoint="e:1"}', values: "1x80"}
+      - {series: 'floe_app_failing{job="floe", instance="a", app="x"}', values: "1x80"}
+      - {series: 'floe_table_version{job="floe", instance="a"}', values: "50x80"}
+      - {series: 'floe_app_version_answered{job="floe", instance="a", app="x"}', values: "40x80"}
+      - {series: 'floe_app_alarm{job="floe", instance="a", app="x"}', values: "1x80"}
+      - {series: 'floe_renewal_due_seconds{job="floe", instance="a", of="node"}', values: "100000x80"}
+      - {series: 'floe_connections_refused_total{job="floe", instance="a", listener="tcp"}', values: "0+1x80"}
+      - {series: 'floe_bad_input_total{job="floe", instance="a", listener="tcp"}', values: "0+5x80"}
+      - {series: 'process_start_time_seconds{job="floe", instance="a"}', values: "0+15x80"}
+      - {series: 'floe_access_denied_total{job="floe", instance="a", protocol="ice", permission="publish"}', values: "0+1x80"}
+      - {series: 'floe_warning{job="floe", instance="a", code="standby"}', values: "0x80"}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
-        eval_time: 2h30m
+        eval_time: 20m
         exp_samples:
           - {labels: '{alertname="FloeNoLeader"}', value: 1}
           - {labels: '{alertname="FloeNotReady"}', value: 1}
@@ -166,7 +166,6 @@ tests:
           - {labels: '{alertname="FloeLag"}', value: 1}
           - {labels: '{alertname="FloeGossipSlow"}', value: 1}
           - {labels: '{alertname="FloeStateDiffers"}', value: 1}
-          - {labels: '{alertname="FloeVersionsDiffer"}', value: 1}
           - {labels: '{alertname="FloeChangesFail"}', value: 1}
           - {labels: '{alertname="FloeChangesSlow"}', value: 1}
           - {labels: '{alertname="FloeStoreFailed"}', value: 1}
@@ -192,6 +191,24 @@ tests:
           - {labels: '{alertname="FloeBadInput"}', value: 1}
           - {labels: '{alertname="FloeNodeRestarts"}', value: 1}
           - {labels: '{alertname="FloePublishesDenied"}', value: 1}
+
+  - name: an upgrade is not finished
+    interval: 1m
+    input_series:
+      - {series: 'floe_node_info{job="floe", instance="a", node="n1", cluster="C", version="1"}', values: "1x125"}
+      - {series: 'floe_node_info{job="floe", instance="b", node="n2", cluster="C", version="2"}', values: "1x125"}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 2h1m
+        exp_samples:
+          - {labels: '{alertname="FloeVersionsDiffer"}', value: 1}
+
+  - name: a rolling restart moves the leader at each step
+    interval: 15s
+    input_series:
+      - {series: 'floe_leader_changes_total{job="floe", instance="a"}', values: "1x4 2 2 3 3 1 1 2x20"}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[7m])', eval_time: 7m, exp_samples: []}
 
   - name: a durable backlog nears its share of a small spool
     interval: 15s
