@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/cluster/clustertest"
+	"floe/cluster/finding"
 )
 
 func reportsProblem(n *clustertest.Node, text string) bool {
@@ -33,7 +34,7 @@ func TestDisplacedMajorityIsReportedAndCanBeRecoveredAfterItHasJoined(t *testing
 		for _, old := range majority {
 			waitRemoved(c, old)
 		}
-		if !reportsProblem(n, "displaced a running majority") {
+		if !reportsProblem(n, "displaced a running majority") || !n.Findings().Has(finding.Membership) {
 			t.Errorf("the recovered node reports %q", n.Problems())
 		}
 		majority[1].Stop()

@@ -14,6 +14,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/cluster/finding"
 	"floe/scripts/floetest/needs"
 )
 
@@ -123,6 +124,9 @@ func TestNodeWithoutPeersExplainsTheProblem(t *testing.T) {
 			"changes are refused until one is elected, but events and messages still flow",
 		}
 		c.Wait("the explanation", func() error {
+			if found := one.Findings(); !found.Has(finding.Node) || found.Has(finding.Membership) {
+				return fmt.Errorf("findings %q, want only the code node", found)
+			}
 			text := strings.Join(one.Status(t.Context()).Problems, "\n")
 			for _, want := range append(noLeader, missing) {
 				if !strings.Contains(text, want) {

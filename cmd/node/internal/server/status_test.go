@@ -15,6 +15,26 @@ import (
 	"floe/transport/ice/proto"
 )
 
+// Each component tests its own findings. A source that is not installed would report nothing, like a healthy one.
+func TestEverySourceOfTheStatusIsInstalled(t *testing.T) {
+	var got []string
+	for _, source := range runWithSpool(t).status {
+		got = append(got, source.subject)
+	}
+	want := []string{
+		"the backlogs and the spool", "the node's certificates", "--nbi-config", "--routes-file", "the RMR receivers",
+		"the RIC inventory", "the polls of the RIC's managers", "the calls from the RIC's managers", "the route tables",
+		"the distribution of routes", "the linked clusters", "the streams between nodes", "the node's condition",
+		"the events from before the start", "the events of former members", "an earlier --spool-dir",
+		"the spool from before a join", "--seed-routes", "--probe", "the RMR relay", "the listeners", "the hand-overs",
+		"the oneway subscribers", "the backlogs of links", "the Ice settings", "the clients' credentials",
+		"the directories that were set aside",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // BenchmarkFindings reads the codes of a node with 10,000 topics and 1,000 absent durable subscribers. Every scrape
 // does that, so it should take at most 20 ms.
 func BenchmarkFindings(b *testing.B) {
@@ -60,8 +80,8 @@ func BenchmarkFindings(b *testing.B) {
 	}
 }
 
-// runWithSpool runs a cluster of one node until the benchmark ends.
-func runWithSpool(b *testing.B) *Node {
+// runWithSpool runs a cluster of one node until the test or benchmark ends.
+func runWithSpool(b testing.TB) *Node {
 	n, err := New(Config{
 		DataDir: b.TempDir(), Bind: "127.0.0.1", Listen: map[string]string{"peer": ":0"}, StopTimeout: time.Second, LogOutput: io.Discard,
 		ClusterConfig: ClusterConfig{Timing: "lan"}, DeliveryConfig: DeliveryConfig{SpoolBytes: 1 << 30},
