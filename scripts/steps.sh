@@ -6,7 +6,7 @@ export PATH=$PATH:/usr/local/go/bin:/usr/sbin:/sbin:$PWD/out/prometheus/usr/bin
 export GOFLAGS="${GOFLAGS:-} -buildvcs=false"
 export GORACE=atexit_sleep_ms=0 # by default every process waits a second before it exits
 export FLOE_TEST_BINARY=$PWD/out/test/floe
-export FLOE_TEST_RELEASES=1 # tests may compile earlier releases
+export FLOE_TEST_HEAVY=1 # see needs.Heavy
 unset FLOE_SOAK
 
 # Steps may run in subshells, so they record their durations and skips in files.

@@ -18,6 +18,7 @@ import (
 // TestDrills runs the procedures of docs/operate and docs/migrate under traffic, and judges each step by what the
 // clients received. procedures_test.go lists the drills.
 func TestDrills(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	known := knownFailures(t)
 	for _, plan := range drillPlans {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"floe/scripts/floetest/needs"
 )
 
 // harm is a way in which a client can notice a procedure.
@@ -212,6 +214,7 @@ func TestJudgeCountsHarmBeyondTheAllowance(t *testing.T) {
 
 // Each of these commands succeeds, so only the clients show the harm.
 func TestJudgeNoticesHarmfulCommands(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	d := newDrill(t)
 	d.runLines("floe start")

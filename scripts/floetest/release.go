@@ -2,7 +2,6 @@ package floetest
 
 import (
 	"bytes"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"sync"
@@ -18,13 +17,10 @@ var releases struct {
 }
 
 // BuildRelease builds floe at a commit of this repository, once per test binary, and returns its path. It skips the
-// test in a source archive or a shallow clone, and unless FLOE_TEST_RELEASES or FLOE_SOAK is set: a build takes a minute,
-// which counts toward the time limit of go test.
+// test in a source archive or a shallow clone, and in a plain go test; see [needs.Heavy].
 func BuildRelease(t testing.TB, commit string) string {
 	t.Helper()
-	if os.Getenv("FLOE_TEST_RELEASES") == "" && os.Getenv("FLOE_SOAK") == "" {
-		t.Skip("needs FLOE_TEST_RELEASES=1 to compile an earlier release; scripts/test --all sets it")
-	}
+	needs.Heavy(t)
 	needs.Commit(t, commit)
 	releases.Lock()
 	defer releases.Unlock()

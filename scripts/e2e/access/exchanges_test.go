@@ -27,6 +27,7 @@ var natsUsers = map[string][2]string{
 // TestExchangesWorkAsOnNATSServer runs the same exchanges on floe and on nats-server. There, every user may answer
 // requests, and the user "private" needs a pattern for its inboxes.
 func TestExchangesWorkAsOnNATSServer(t *testing.T) {
+	needs.Heavy(t) // it compiles nats-server
 	s, reference := startSite(t), floetest.NewIP(t)
 	tokens, config := map[string]string{}, ""
 	for name, patterns := range natsUsers {

@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/ice"
 )
 
 // Each port gets 3,000 connections with garbage, as fast as possible. An existing client keeps working, memory stays
 // flat, and the log stays short.
 func TestGarbageFloodDoesNotAffectClients(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	b := startNodeWithClient(t)
 	var flood sync.WaitGroup

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // roundTrip sends r to address, regardless of its URL, and returns the status and the start of the body. The response
@@ -83,6 +84,7 @@ func repeated(head, item string, n int, tail string) (body io.Reader, size int) 
 }
 
 func TestSmallNodeSurvivesOversizedInput(t *testing.T) {
+	needs.Heavy(t)
 	// Not parallel: one request takes seconds of CPU, which the clusters of other tests would not leave it.
 	n := floetest.StartNode(t, "n1", "--nbi", ":3800")
 	const million, table = 1_000_000, "newrt|start\n"

@@ -16,6 +16,7 @@ import (
 // A node's network interface goes down and up repeatedly. The same process serves again each time, and leaks no
 // goroutines or descriptors.
 func TestNodeRecoversFromInterfaceFlaps(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	needs.Tool(t, "python3")
 	l := startLab(t, lab.Config{Nodes: 3, Binary: floetest.Binary()})

@@ -17,6 +17,7 @@ import (
 // A large table and a large MEID map are loaded while other changes are being made, and survive a crash. Times and
 // memory are only logged.
 func TestLargeRouteTablesLoadAndSurviveCrash(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	entries := 20_000
 	if needs.Soaking("long") {

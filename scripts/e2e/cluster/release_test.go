@@ -17,6 +17,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 )
 
@@ -66,6 +67,7 @@ var fixturesSince = map[string][]string{
 
 // forEachFixture marks the test as parallel, and checks the fixtures with a suffix one after the other.
 func forEachFixture(t *testing.T, suffix string, check func(t *testing.T, path string)) {
+	needs.Heavy(t)
 	t.Parallel()
 	paths, err := filepath.Glob(filepath.Join(releaseDir, "*."+suffix))
 	if err != nil || len(paths) == 0 {
@@ -116,6 +118,7 @@ func TestReleaseFixturesExist(t *testing.T) {
 
 // The current binary starts from the data directories of each release, including log and snapshots, and loses nothing.
 func TestReleaseDataLoads(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	for _, r := range releases(t) {
 		dir := t.TempDir()
@@ -145,6 +148,7 @@ func TestReleaseDataLoads(t *testing.T) {
 
 // A backup written by a release restores into a new cluster with everything that it held.
 func TestReleaseBackupRestores(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	for _, r := range releases(t)[1:] { // the first release has no backup fixture
 		dir := t.TempDir()

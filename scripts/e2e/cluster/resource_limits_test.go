@@ -14,6 +14,7 @@ import (
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/linux"
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 )
 
@@ -86,6 +87,7 @@ func TestOutOfDescriptors(t *testing.T) {
 // The leader, and later a follower, is limited to 5 % of a CPU. The other nodes keep working, and both nodes recover
 // once the limit is lifted.
 func TestClusterToleratesCPUStarvedNode(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	load := startCreateLoad(t, c.Nodes, "load")

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
@@ -68,6 +69,7 @@ func (s *natsLink) publish(count int) {
 
 // If the send window stayed at its minimum, these messages would not arrive before the test times out.
 func TestNATSThroughputAdaptsToHigherLatency(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	const count = 24_000
 	s := newNATSLink(t)
@@ -83,6 +85,7 @@ func TestNATSThroughputAdaptsToHigherLatency(t *testing.T) {
 }
 
 func TestStopCountsEventsUndeliveredOverSlowLink(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	const count, lastWrite = 20_000, 1500 // the node cannot know how much of its last write arrived
 	s := newNATSLink(t)

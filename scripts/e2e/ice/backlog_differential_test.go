@@ -11,6 +11,7 @@ import (
 )
 
 func TestBurstsMatchIceStorm(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name                string

@@ -17,6 +17,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 	"floe/transport/ice/proto"
 )
@@ -165,6 +166,7 @@ func TestDeliveryMatchesIceStorm(t *testing.T) {
 }
 
 func TestStallsMatchIceStorm(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	runConcurrently(t, map[string]func(*testing.T){
 		"paused subscriber": func(t *testing.T) { differential(t, pausedSubscribers) },

@@ -10,6 +10,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // releaseDir has the data of former releases; see its README.
@@ -45,6 +46,7 @@ func (r listedReplicas) writeFormerHosts(release string) {
 }
 
 func TestReleaseFormerHostLearnsOfItsRemoval(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	withListedReplicas(t, floetest.Binary(), func(r *listedReplicas) {
 		if release := os.Getenv("FLOE_TEST_KEEP"); release != "" {

@@ -8,6 +8,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 	"floe/transport/http/api"
 )
@@ -31,6 +32,7 @@ func TestFederationExampleWithAJavaScriptPublisher(t *testing.T) {
 // This runs the example on three nodes, with each topic used through a different node. It runs again, with no
 // reconfiguration, after all nodes were killed and restarted at new addresses. Topics keep their identities.
 func TestFederationExampleSurvivesMoveOfAllNodes(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	c := harness.StartThreeNodes(t, "--ice-ws", ":"+harness.WSPort)
 	peers.MakeManualGraph(t, harness.Service(c.Nodes[1]))

@@ -12,6 +12,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 	"floe/transport/http/api"
 )
@@ -19,6 +20,7 @@ import (
 // icestormadmin lists 10,000 topics on three nodes, and creating the last thousand costs about as much as creating the
 // first. The cost is measured in CPU time, which does not depend on the machine's load.
 func TestTenThousandTopicsOnThreeNodes(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	s := harness.Service(c.WaitLeader())

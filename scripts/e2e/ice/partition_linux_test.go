@@ -57,6 +57,7 @@ func cutOff(t *testing.T, endpoints ...string) (heal func()) {
 }
 
 func TestNetworkCuts(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	inOwnNetwork(t, func() {
 		runConcurrently(t, map[string]func(*testing.T){

@@ -14,6 +14,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 	"floe/scripts/suite/ice"
 	"floe/transport/http/api"
@@ -141,6 +142,7 @@ func TestSubscribeFailsWithoutQuorumAndWorksAfterwards(t *testing.T) {
 // Destroying a topic races with subscribing to it and linking it, on three different nodes. No trace of the topic
 // remains, even after all nodes restart.
 func TestDestroyRacesWithSubscribeAndLink(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	const rounds = 200
 	c := harness.StartThreeNodes(t)

@@ -13,6 +13,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 	"floe/transport/ice/proto"
 )
@@ -172,6 +173,7 @@ func TestDeadSubscriberIsRemovedViaPerSubscriberPublisher(t *testing.T) {
 
 // A frozen subscriber with unlimited retries uses bounded memory. The events that do not fit are counted as dropped.
 func TestFrozenSubscriberUsesBoundedMemory(t *testing.T) {
+	needs.Heavy(t)
 	t.Parallel()
 	const events, size, bound = 7500, 16 << 10, 16 << 20
 	n := floetest.StartNode(t, "n1", "--queue-bytes", fmt.Sprint(bound))

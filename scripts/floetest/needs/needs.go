@@ -22,6 +22,15 @@ func Time(t testing.TB) {
 	}
 }
 
+// Heavy skips a test unless FLOE_TEST_HEAVY is set, as scripts/test and scripts/soak do, or a soak step is running. Use it
+// for the longest process tests, so that no package takes over three minutes in a plain go test.
+func Heavy(t testing.TB) {
+	t.Helper()
+	if os.Getenv("FLOE_TEST_HEAVY") == "" && os.Getenv("FLOE_SOAK") == "" {
+		t.Skip("needs FLOE_TEST_HEAVY=1, because it takes long; scripts/test --all runs it")
+	}
+}
+
 // ExitIfShort skips all tests of a package under -short. Call it from TestMain.
 func ExitIfShort() {
 	flag.Parse()

@@ -69,3 +69,13 @@ func TestMissingCommitFailsInCIOnlyInAFullClone(t *testing.T) {
 		}
 	}
 }
+
+func TestHeavyRunsOnlyOnRequestOrInASoakStep(t *testing.T) {
+	for _, test := range []struct{ heavy, soak, want string }{{want: "skipped"}, {heavy: "1", want: "ran"}, {soak: "drills", want: "ran"}} {
+		t.Setenv("FLOE_TEST_HEAVY", test.heavy)
+		t.Setenv("FLOE_SOAK", test.soak)
+		if got := outcome(needs.Heavy); got != test.want {
+			t.Errorf("%+v: %s", test, got)
+		}
+	}
+}
