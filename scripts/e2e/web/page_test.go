@@ -40,6 +40,7 @@ func runBrowser(t *testing.T, scenario string, n *floetest.Node, params map[stri
 
 func runBrowserAt(t *testing.T, scenario, url string, params map[string]any) {
 	t.Helper()
+	needs.Heavy(t)
 	node, chromium := needs.Tool(t, "node"), needs.Tool(t, cmp.Or(os.Getenv("CHROMIUM"), "chromium"))
 	if _, err := os.Stat("browser/node_modules/playwright-core"); err != nil {
 		needs.Missing(t, "Playwright, which scripts/install-deps installs")
