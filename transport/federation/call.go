@@ -32,6 +32,34 @@ type otherClusterError struct{ address, id string }
 
 func (e *otherClusterError) Error() string { return "the node belongs to cluster " + e.id }
 
+// addressError is the failure of a call to one address.
+type addressError struct {
+	address string
+	err     error
+}
+
+func (e *addressError) Error() string { return e.address + ": " + e.err.Error() }
+func (e *addressError) Unwrap() error { return e.err }
+
+// joinFailures joins the errors of callAny in one line. The addresses that the operator gave come first, because the
+// others may be private.
+func joinFailures(failed []error, given []string) error {
+	var first, others []error
+	for _, err := range failed {
+		if at, ok := errors.AsType[*addressError](err); ok && slices.Contains(given, at.address) {
+			first = append(first, err)
+		} else {
+			others = append(others, err)
+		}
+	}
+	sorted := slices.Concat(first, others)
+	joined := sorted[0]
+	for _, err := range sorted[1:] {
+		joined = fmt.Errorf("%w; %w", joined, err)
+	}
+	return joined
+}
+
 // call sends a request to one address. It fails unless the node there is a member of the cluster with that id, or of
 // any cluster if the id is empty.
 func (f *Federation) call(ctx context.Context, address, clusterID, method string, request any) (r response, err error) {
@@ -64,7 +92,7 @@ func (f *Federation) call(ctx context.Context, address, clusterID, method string
 	if shared && !undecided && !callerLeft && f.config.Redial != nil {
 		f.config.Redial(address) // a load balancer may choose a better node
 	}
-	return response{}, fmt.Errorf("%s: %w", address, err)
+	return response{}, &addressError{address, err}
 }
 
 // ask waits for a connection, and then for the reply. The reply gets timeout plus the time that the connection took to

@@ -114,3 +114,18 @@ func TestSlowConnectionServesRequestsAndSurvivesAnImpatientCaller(t *testing.T) 
 		}
 	})
 }
+
+func TestUnreachableClusterIsReportedInOneLineWithTheGivenAddressFirst(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, _ := twoClusters(t, fsm.Version7, "given:1")
+		west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "E", Addresses: []string{"given:1"}, Gateways: []string{"private:1"}}})
+		_, err := west.start("no gateway", plain).LinkProxy(t.Context(), "E", 1)
+		if !errors.Is(err, federation.ErrUnreachable) {
+			t.Fatalf("error = %v, want ErrUnreachable", err)
+		}
+		_, afterGiven, _ := strings.Cut(err.Error(), "given:1: ")
+		if !strings.Contains(afterGiven, "; private:1: ") || strings.Contains(err.Error(), "\n") {
+			t.Errorf("error = %q", err)
+		}
+	})
+}

@@ -180,7 +180,7 @@ type response struct {
 func (f *Federation) Discover(ctx context.Context, name string, addresses []string) (fsm.Peer, error) {
 	h, failed := f.callAny(ctx, addresses, "", methodPrefix+"hello", struct{}{})
 	if failed != nil {
-		return fsm.Peer{}, fmt.Errorf("cluster %q: %w: %w", name, ErrUnreachable, errors.Join(failed...))
+		return fsm.Peer{}, fmt.Errorf("cluster %q: %w: %w", name, ErrUnreachable, joinFailures(failed, addresses))
 	}
 	peer := fsm.Peer{Name: name, ID: h.ClusterID, Instance: h.Instance, Addresses: merge(addresses), Gateways: h.gateways()}
 	if err := f.checkNotCopy(ctx, peer, h.Process); err != nil {

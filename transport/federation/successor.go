@@ -81,7 +81,7 @@ func explainFailure(peer fsm.Peer, failed []error) error {
 	}
 	if id == "" {
 		return fmt.Errorf("%w (if it has moved or was restored, run `%s`): %w",
-			ErrUnreachable, replaceCommand(peer.Name, "HOST:PORT"), errors.Join(failed...))
+			ErrUnreachable, replaceCommand(peer.Name, "HOST:PORT"), joinFailures(failed, peer.Addresses))
 	}
 	given := slices.DeleteFunc(slices.Clone(peer.Addresses), func(a string) bool { return !slices.Contains(addresses, a) })
 	if len(given) > 0 {
