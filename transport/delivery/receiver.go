@@ -88,6 +88,7 @@ func (r *Receiver) openQueue(l Limits, events *backlog.Log) {
 	r.queue.attach(events)
 	r.cursor = r.queue.cursor
 	r.cursor.SetDelay(r.flushDelay)
+	r.cursor.SetTakesTurns(r.link)
 }
 
 // sending reports whether the sender may take events. r.mu must be held.

@@ -47,7 +47,11 @@ func (b *Budget) checkSlow(logged map[*Queue]bool) map[*Queue]bool {
 			still[q] = true
 		case slow && lines < slowLines:
 			still[q], lines = true, lines+1
-			b.health.log.Warn("slow client, its backlog is waiting",
+			message := "slow client, its backlog is waiting"
+			if q.owner.Kind == "link" {
+				message = "slow link, its backlog is waiting"
+			}
+			b.health.log.Warn(message,
 				append(q.owner.party().logFields(), "events", events, "bytes", bytes, "age", age.Round(time.Second))...)
 		}
 	}

@@ -219,6 +219,7 @@ func (c *Cursor) Take(dst []Entry, maxEntries, maxBytes int) []Entry {
 		return dst
 	}
 	c.reads.batch = int64(maxBytes)
+	c.noteTurn(maxEntries, maxBytes)
 	fits := func(e *Entry) bool {
 		maxBytes -= len(e.Event.Tail)
 		return maxBytes >= 0 || len(dst) == had

@@ -9,12 +9,17 @@ import (
 // An event may be taken only while the manifest on disk does not list it. Otherwise it would be delivered again after a
 // crash. So the manifest runs ahead of a cursor by a reservation, which a crash loses. A reservation is as large as what
 // the cursor took in the last second. It starts small, and can double with each commit.
+//
+// A reader that takes turns may wait for seconds between two takes, so it has no such rate. It keeps enough for one turn.
 
 const (
 	// firstReserved limits the reservation of a cursor without a rate. It gets what it is about to have in flight.
 	firstReserved = 5
 	// keepReserved is how long a cursor that takes nothing counts as moving.
 	keepReserved = 250 * time.Millisecond
+	// keepTurn is how long a reader that takes turns keeps the reservation for its next one, and maxTurn limits its bytes.
+	keepTurn = 30 * time.Second
+	maxTurn  = 128 << 10
 	// slowCommit is the duration of a commit above which waiting for it distorts a cursor's rate.
 	slowCommit = 250 * time.Millisecond
 )
@@ -32,6 +37,51 @@ type reservation struct {
 	taken, trimmed     meter
 	takenAt, grantedAt int64
 	delay              time.Duration // see SetDelay
+
+	takesTurns bool
+	lastTurn   takeRecord
+}
+
+// takeRecord describes a Take by a reader that takes turns.
+type takeRecord struct {
+	at     int64
+	events int64 // how many it had room for
+	end    int64 // the value of passed after all events that were waiting
+}
+
+// SetTakesTurns declares whether the reader has to wait for its turn after each Take, however little it got.
+func (c *Cursor) SetTakesTurns(on bool) {
+	defer c.lock().mu.Unlock()
+	c.takesTurns = on
+}
+
+// noteTurn records a Take with these limits. A reader that kept up until its outage
+// has no such record, so a crash takes nothing from the front of its backlog.
+func (c *Cursor) noteTurn(maxEntries, maxBytes int) {
+	if !c.takesTurns || !c.hasEntry() {
+		return
+	}
+	waiting := c.size()
+	if waiting.Events == 0 {
+		return
+	}
+	tails := int64(waiting.Bytes()) - waiting.Records()*spool.Overhead
+	eventSize := max(1, tails/waiting.Events)
+	fitting := max(1, int64(min(maxBytes, maxTurn))/eventSize)
+	c.lastTurn = takeRecord{
+		at:     c.log.store.Now(),
+		events: min(fitting, int64(maxEntries)),
+		end:    c.passed + waiting.Events - c.headSize.Events,
+	}
+}
+
+// nextTurn returns the number of events to keep reserved for the reader's next turn. Events that arrived after
+// its last turn are left out, because an outage may have begun since.
+func (c *Cursor) nextTurn(now int64) int64 {
+	if time.Duration(now-c.lastTurn.at) >= keepTurn {
+		return 0
+	}
+	return max(0, min(c.lastTurn.events, c.lastTurn.end-c.passed))
 }
 
 // SetDelay declares that the reader holds events back for that long on purpose. They are not overdue meanwhile.
@@ -85,7 +135,8 @@ func (c *Cursor) reserveAhead(taken, room int64) {
 	if c.starved && left == 0 {
 		c.needed = max(c.needed, min(room, firstReserved), c.taken.sum(l.store.Now()))
 	}
-	low := left <= c.reserved/2 && (c.starved || c.reserved > firstReserved)
+	renews := c.starved || c.takesTurns || c.reserved > firstReserved
+	low := renews && left <= c.reserved/2
 	if low && !c.awaitsGrant && (left < c.recordedEvents() || c.droppedUntil > c.limit) {
 		c.awaitsGrant = true
 		l.needCommit()
@@ -117,6 +168,7 @@ func (c *Cursor) wanted(now int64) int64 {
 	if c.log.store.slowCommits.Load() {
 		size *= 2
 	}
+	size = max(size, c.nextTurn(now))
 	if size > 0 { // a full queue drops events at its front, which would use up the reservation before it is granted
 		size += c.trimmed.sum(now) / 2
 	}
