@@ -100,7 +100,7 @@ func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 		client: c, address: a, raw: raw, nc: nc, limit: c.config.MessageSizeMax, wake: make(chan struct{}, 1),
 		attached: make(map[source]struct{}), pending: make(map[int32]requester), unacked: unacked{socket: tcpinfo.Of(raw)},
 	}
-	conn.line.limit = c.windowLimit()
+	conn.line.start(c.windowLimit())
 	if a.datagram() {
 		conn.limit = min(conn.limit, maxDatagram)
 	}

@@ -3,11 +3,19 @@ package client
 import (
 	"sync"
 	"time"
+
+	"floe/transport/internal/monotime"
 )
 
 const (
 	// maxWindow limits the bytes that await a reply on one connection; see windowLimit.
 	maxWindow = 32 << 20
+	// A proxy acknowledges at once, so TCP would not block the writer until megabytes wait there. The window is therefore
+	// what the line has lately answered in windowTime plus its round trip, or up to twice that, and at least minWindow.
+	windowTime = 2 * time.Second
+	minWindow  = 64 << 10
+	// maxTrip limits that round trip, which includes the time that a large event needs to cross the line.
+	maxTrip = 2 * time.Second
 
 	// A request holds 1/requestShare of the bytes in flight, and at least minRequest. Requests are thus large on a fast line,
 	// and no link waits long for another's turn on a slow one.
@@ -37,6 +45,9 @@ type line struct {
 	trip     time.Duration // of the last request that was answered
 	owedAt   time.Time     // when the oldest unanswered request became the oldest
 
+	answered     throughput
+	shortestTrip time.Duration
+
 	waiting   linkQueue // the links that found the line closed
 	quiet     linkQueue // the quiet links that have something to send
 	quietWent bool      // whether one of those had the last turn
@@ -64,6 +75,18 @@ type turn struct {
 type departure struct {
 	at    time.Time
 	bytes int
+}
+
+// start prepares a new line, whose window is at most limit.
+func (l *line) start(limit int) {
+	l.shortestTrip = maxTrip
+	l.limit = min(limit, minWindow)
+}
+
+// window returns the bytes in flight that the recent replies justify.
+func (l *line) window() int {
+	bytes := float64(l.answered.bytes) * (windowTime + l.shortestTrip).Seconds()
+	return int(min(max(bytes, minWindow), maxWindow))
 }
 
 // open reports whether a request may be sent. It may then exceed the limit, so that an event of any size gets its turn.
@@ -130,11 +153,13 @@ func (l *line) send(bytes int, now time.Time) departure {
 func (l *line) answer(d departure, peer peerKind, limit int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.limit = limit
 	l.inFlight -= d.bytes
 	l.sizes = l.sizes[1:]
 	l.owedAt = time.Now()
 	l.trip = l.owedAt.Sub(d.at)
+	l.shortestTrip = min(l.shortestTrip, l.trip)
+	l.answered.add(monotime.Of(l.owedAt), d.bytes)
+	l.limit = min(limit, l.window())
 	if peer != peerUnknown {
 		l.peer = peer
 	}

@@ -35,6 +35,8 @@ type link struct {
 	spacing  *time.Timer       // see deferShort
 	doubts   doubts
 	busy     bool // whether the last request left more than another in the queue
+	// probation is how many requests a target that was full must accept before it gets maxRequests at a time again.
+	probation int
 
 	offered     bool  // whether the last successful reply had an offer
 	pipelined   *conn // the connection of that reply, until a request fails

@@ -59,6 +59,7 @@ func (s *link) handleReply(a *attempt, r *proto.Reply, offered int, b *delivery.
 	case accepted:
 		s.learnFrom(a, offered)
 		s.missing = 0
+		s.probation = max(0, s.probation-1)
 		s.receiver.Done(s.popRequest())
 	case r.Status <= proto.StatusOperationNotExist:
 		s.handleNotExist(r)
@@ -104,6 +105,7 @@ func (s *link) handleRefusal(r *proto.Reply) {
 		if refusal, ok := errors.AsType[*proto.UnknownError](err); ok {
 			err = fmt.Errorf("the other cluster accepts no events for now: %s", refusal.Text)
 		}
+		s.probation = fullProbation
 		s.requeue()
 	case s.receiver.Durable(): // a sync may have failed, so the events must not count as duplicates
 		s.rewind()

@@ -18,6 +18,10 @@ const (
 
 	// maxRequests limits the unanswered requests of a link to those that the receiver can tell apart.
 	maxRequests = dedupeWindow
+	// A target that was full gets one request at a time, and one more for every acceptsPerRequest that it has accepted since.
+	// Its next refusal then wastes only a part of what it has accepted.
+	acceptsPerRequest = 2
+	fullProbation     = maxRequests*acceptsPerRequest - 1
 	// While a link awaits a reply, it spaces requests that are not full: at most shortRequests in a round trip,
 	// and at least minSpacing apart. A fast publisher would otherwise use up maxRequests with single events.
 	shortRequests = 24
@@ -88,7 +92,11 @@ func (s *link) fill(b *batch) (more bool) {
 
 // hasRoom reports whether the link may send a request before its next reply.
 func (s *link) hasRoom() bool {
-	return s.sent == 0 || s.sent < maxRequests && s.requests[s.sent-1].leads
+	if s.sent == 0 {
+		return true
+	}
+	allowed := maxRequests - s.probation/acceptsPerRequest
+	return s.sent < allowed && s.requests[s.sent-1].leads
 }
 
 // hasMore reports whether the link can send now. If not, a reply or the next event schedules it.

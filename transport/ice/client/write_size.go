@@ -12,7 +12,7 @@ const (
 	busyShare = 128
 )
 
-// throughput counts the bytes written to a connection. The count halves every second.
+// throughput counts the recent bytes of a connection. The count halves every second.
 type throughput struct {
 	second int64
 	bytes  int
