@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 		runSinks(n)
 		return
 	}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(virtual.TempInMemory{M: m})
 }
 
 // action is what the fake server does with one request.

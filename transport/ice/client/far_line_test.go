@@ -7,11 +7,13 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
+	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
@@ -36,11 +38,16 @@ type farNode struct {
 	dedupe   *Dedupe
 	conns    []net.Conn
 
+	downUntil time.Time // no connection can be made before then
+	// isFull, if set, reports whether to refuse a request that has arrived in order.
+	isFull func(*proto.Request) bool
+
 	got               []string
 	arrived           map[string]time.Time
 	bytes, peakBytes  int // unanswered
 	messages, peak    int // unanswered
 	received, largest int
+	outOfOrder        int // bytes that were refused because their predecessor was
 }
 
 func newFarNode(t *testing.T, rate int, trip time.Duration) *farNode {
@@ -138,7 +145,10 @@ func (f *farNode) execute(message []byte) []byte {
 		}
 		return proto.AppendUnknown(nil, r.ID, status, "refused")
 	case !f.serial && !f.dedupe.InOrder(r.Context):
+		f.outOfOrder += len(message)
 		return proto.AppendUnknown(nil, r.ID, linkkey.StatusNotNow, linkkey.Gap)
+	case f.isFull != nil && f.isFull(&r):
+		return proto.AppendUnknown(nil, r.ID, linkkey.StatusNotNow, "full")
 	}
 	repeated := sync.OnceValue(func() bool { return f.dedupe.Repeated(r.Context) })
 	proto.ForEachEvent(r.Encaps, func(e proto.Event) {
@@ -156,22 +166,39 @@ func (f *farNode) execute(message []byte) []byte {
 
 // sender starts a node with a link to f, and with its spool in dir.
 func (f *farNode) sender(c Config, dir string) *fixture {
-	budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 64 << 20})
-	wantEqual(f.t, budget.Open(), nil)
-	f.t.Cleanup(budget.Close)
+	st := f.unlinkedSender(c, delivery.Config{}, delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 64 << 20})
+	st.group.linkTo(otherCluster)
+	st.Resume()
+	return st
+}
+
+// unlinkedSender starts a node at the near end of the line.
+func (f *farNode) unlinkedSender(c Config, hub delivery.Config, budget delivery.BudgetConfig) *fixture {
+	hub.Budget = delivery.NewBudget(budget)
+	wantEqual(f.t, hub.Budget.Open(), nil)
+	f.t.Cleanup(hub.Budget.Close)
 	c.Clusters = f
-	st := newFixture(f.t, c, delivery.Config{Budget: budget})
+	st := newFixture(f.t, c, hub)
 	dial := st.client.dialContext
 	st.client.dialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		var down bool
+		f.with(func() { down = time.Now().Before(f.downUntil) })
+		if down {
+			return nil, syscall.EHOSTUNREACH
+		}
 		nc, err := dial(ctx, network, address)
 		if err != nil || f.buffered {
 			return nc, err
 		}
 		return &pacedConn{Conn: nc, rate: f.rate}, nil
 	}
-	st.group.linkTo(otherCluster)
-	st.Resume()
 	return st
+}
+
+// asIceStorm returns the target of a link that takes f for an IceStorm.
+func (f *farNode) asIceStorm() topics.Remote {
+	proxy := proxyTo(proto.Twoway, f.endpoint)
+	return topics.Remote{Identity: otherCluster.Identity, Proxy: proto.AppendProxy(nil, &proxy, proto.Encoding11)}
 }
 
 // pacedConn blocks its writer as TCP does on a line of that rate.

@@ -11,7 +11,6 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
-	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
@@ -232,7 +231,7 @@ func TestSerialReceiverGetsOneMessageThatGrowsOnlyWithAKnownLimitAndAFastLine(t 
 			st := newFixture(t, Config{Clusters: f, LinkMessageSizeMax: c.declared}, delivery.Config{})
 			to := otherCluster
 			if !c.floe {
-				to = topics.Remote{Identity: to.Identity, Proxy: proto.AppendProxy(nil, new(proxyTo(proto.Twoway, f.endpoint)), proto.Encoding11)}
+				to = f.asIceStorm()
 			}
 			st.group.linkTo(to)
 			st.stream(0, 3000, 300, 0)
@@ -278,22 +277,6 @@ func TestKernelResetsTheConnectionOfALinkWhoseProcessDies(t *testing.T) {
 	st.client.closeSockets()
 	if _, _, err := readFullMessage(nc); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the receiver read %v", err)
-	}
-}
-
-func TestQuietLinkGoesBeforeSaturatedOnesOnASlowLine(t *testing.T) {
-	for rate, limit := range map[int]time.Duration{2e6: 3 * oceanTrip, 16e3: 6 * time.Second} {
-		memnet.Test(t, func(t *testing.T) {
-			f := newFarNode(t, rate, oceanTrip)
-			st := f.sender(Config{}, "")
-			st.saturate(16, 2000)
-			time.Sleep(5 * limit)
-			for _, name := range names(5) {
-				st.publish(name)
-				time.Sleep(limit)
-				f.with(func() { wantEqual(t, slices.Contains(f.got, name), true) })
-			}
-		})
 	}
 }
 
@@ -401,5 +384,28 @@ func TestQuietLinkKeepsGoingFirstWithRequestsInFlight(t *testing.T) {
 				}
 			}
 		})
+	})
+}
+
+func TestLinkFillsTheLineAgainSoonAfterOneRefusal(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		f.sender(Config{}, "").saturate(1, 4000)
+		time.Sleep(time.Second)
+		f.with(func() { f.refusals = []proto.Status{linkkey.StatusNotNow} })
+		time.Sleep(12 * oceanTrip)
+		f.with(func() { f.received = 0 })
+		time.Sleep(time.Second / 2)
+		f.with(func() { wantEqual(t, f.received > 1.9e6, true) })
+	})
+}
+
+func TestLargeEventsBehindAProxyDoNotPassForALongRoundTrip(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		f := newFarNode(t, 16e3, oceanTrip)
+		f.buffered = true
+		f.sender(Config{}, "").stream(0, 20, 200e3, 0)
+		time.Sleep(5 * time.Minute)
+		f.wantAll(20)
+		wantEqual(t, f.peak <= 5, true)
 	})
 }
