@@ -15,6 +15,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 )
 
@@ -40,6 +41,7 @@ type natsPair struct {
 }
 
 func startNATSPair(t *testing.T, setup natsSetup) *natsPair {
+	needs.Heavy(t) // it compiles nats-server
 	p := &natsPair{natsSetup: setup, tokens: map[string]string{}}
 	c, ips := floetest.NewCluster(t, 2, withNATS), []string{floetest.NewIP(t), floetest.NewIP(t)}
 	var dir, config string
