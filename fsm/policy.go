@@ -62,8 +62,11 @@ func (p Policy) String() string {
 }
 
 func durationText(d time.Duration) string {
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
+	return zeroUnits.Replace(d.String())
 }
+
+// zeroUnits is built once, because the status formats a duration for each absent subscriber.
+var zeroUnits = strings.NewReplacer("h0m0s", "h", "m0s", "m")
 
 // Check returns a *[Refusal] if the policy is invalid.
 func (p Policy) Check() error {
