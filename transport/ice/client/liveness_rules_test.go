@@ -9,6 +9,7 @@ import (
 	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/monotime"
 )
 
 func TestVotersAreAskedAboutTheEndpointOnlyWhileItIsSilentAndAtIntervals(t *testing.T) {
@@ -54,4 +55,35 @@ func TestTwowayEventRestartsTheWaitForASubscriberAndAnyWriteForALink(t *testing.
 	wantEqual(t, subscriber.restartsWait(twoway), true)
 	wantEqual(t, subscriber.restartsWait(onewayAndPing), false)
 	wantEqual(t, link.restartsWait(onewayAndPing), true)
+}
+
+func TestConnectionNeedsReplacingOnlyIfSilentAndWithoutOnewayEvents(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := &conn{client: newClient(t, Config{})}
+		c.lastRead.Store(monotime.Now())
+		virtualSleep(59 * time.Second)
+		wantEqual(t, c.needsReplacing(), false)
+
+		virtualSleep(time.Second)
+		wantEqual(t, c.needsReplacing(), true)
+
+		c.unacked.trimAt = 1
+		wantEqual(t, c.needsReplacing(), false)
+	})
+}
+
+func TestExpiredCallClosesOnlyTheConnectionOfASilentProcess(t *testing.T) {
+	for want, peer := range map[connState]func(*server){connOpen: beating, connLost: freezes} {
+		memnet.Test(t, func(t *testing.T) {
+			s := newServer(t, peer)
+			st := newFixture(t, Config{Timeouts: Timeouts{Silence: Never, WholeCall: true}}, delivery.Config{})
+			st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
+			st.publish("e")
+			virtualSleep(time.Second)
+			first := st.client.connections()[0]
+			first.lastUse.Add(int64(time.Minute)) // or else it would be closed as idle
+			virtualSleep(62 * time.Second)
+			wantEqual(t, first.currentState(), want)
+		})
+	}
 }
