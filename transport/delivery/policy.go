@@ -180,7 +180,7 @@ func (r *Receiver) DropExpired(events []*Event) []*Event {
 	return slices.DeleteFunc(events, func(ev *Event) bool {
 		e := backlog.Entry{At: math.MinInt64} // it was held through a restart
 		if i := q.indexOfSent(ev); i >= 0 {
-			e = (*q.sent)[i]
+			e = q.sent.entries()[i]
 		}
 		expired := q.tooOld(e)
 		if expired {

@@ -3,7 +3,6 @@ package delivery
 import (
 	"encoding/json"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,7 +30,7 @@ type Queue struct {
 	known backlog.State
 	stale atomic.Bool
 
-	sent     *[]backlog.Entry // in flight, kept to account for their memory; nil if there are none
+	sent     *sentList // in flight, kept to account for their memory; nil if there are none
 	inFlight int
 	outcomes Counts // only Delivered and Dropped, without what the budget dropped
 	// overrun is set when events were dropped under the policy RemoveSubscriber.
@@ -43,9 +42,6 @@ type Queue struct {
 
 	followed map[*Event]*followed // traced events; usually nil
 }
-
-// sentLists holds the arrays of Queue.sent, so that an idle queue has none.
-var sentLists = sync.Pool{New: func() any { return new([]backlog.Entry) }}
 
 // queueRef implements [backlog.Reader] for the queue that currently has a cursor.
 type queueRef struct{ atomic.Pointer[Queue] }
@@ -161,11 +157,11 @@ func (q *Queue) TakeTagged() (ev *Event, tag uint64) {
 func (q *Queue) take(maxEvents, maxBytes int) []backlog.Entry {
 	q.enforce()
 	if q.sent == nil {
-		q.sent = sentLists.Get().(*[]backlog.Entry)
+		q.sent = sentLists.Get().(*sentList)
 	}
-	had := len(*q.sent)
-	*q.sent = q.cursor.Take(*q.sent, maxEvents, maxBytes)
-	taken := (*q.sent)[had:]
+	had := len(q.sent.array)
+	q.sent.array = q.cursor.Take(q.sent.array, maxEvents, maxBytes)
+	taken := q.sent.array[had:]
 	for _, e := range taken {
 		ev := (*Event)(e.Event)
 		q.inFlight += ev.Count()
@@ -174,12 +170,13 @@ func (q *Queue) take(maxEvents, maxBytes int) []backlog.Entry {
 	if q.known.Events == 0 {
 		q.known.Bytes = 0 // the sizes of events that were dropped unread are estimates
 	}
-	q.setSent(*q.sent)
+	q.recycleSent()
 	return taken
 }
 
-func (q *Queue) setSent(entries []backlog.Entry) {
-	if *q.sent = entries; len(entries) == 0 {
+// recycleSent gives up the list of entries in flight if it is empty.
+func (q *Queue) recycleSent() {
+	if len(q.sent.entries()) == 0 {
 		sentLists.Put(q.sent)
 		q.sent = nil
 	}
@@ -213,7 +210,7 @@ func (q *Queue) finish(n int, reuse bool) {
 	if q.sent == nil {
 		return
 	}
-	sent, i := *q.sent, 0
+	sent, i := q.sent.entries(), 0
 	if q.durable {
 		q.cursor.Confirm(sent[:min(n, len(sent))])
 	}
@@ -224,14 +221,15 @@ func (q *Queue) finish(n int, reuse bool) {
 		}
 		q.store.Release(ev)
 	}
-	q.setSent(slices.Delete(sent, 0, i))
+	q.sent.removeOldest(i)
+	q.recycleSent()
 }
 
 // moveToFront makes the next report apply to an in-flight event, and reports whether the queue has its entry.
 func (q *Queue) moveToFront(ev *Event) bool {
 	i := q.indexOfSent(ev)
 	if i > 0 {
-		sent := *q.sent
+		sent := q.sent.entries()
 		e := sent[i]
 		copy(sent[1:], sent[:i])
 		sent[0] = e
@@ -243,7 +241,7 @@ func (q *Queue) indexOfSent(ev *Event) int {
 	if q.sent == nil {
 		return -1
 	}
-	return slices.IndexFunc(*q.sent, func(e backlog.Entry) bool { return e.Event == ev.core() })
+	return slices.IndexFunc(q.sent.entries(), func(e backlog.Entry) bool { return e.Event == ev.core() })
 }
 
 // recall returns all in-flight events.
@@ -252,7 +250,7 @@ func (q *Queue) recall() {
 		return
 	}
 	var events []*Event
-	for _, e := range *q.sent {
+	for _, e := range q.sent.entries() {
 		events = append(events, (*Event)(e.Event))
 	}
 	q.Return(events, 0)
@@ -267,14 +265,15 @@ func (q *Queue) Return(events []*Event, at int64) {
 		q.store.Retain(ev.core())
 		entries[i].At = at
 		if q.sent != nil {
-			last := len(*q.sent) - 1
-			if !q.inOrder && (*q.sent)[last].Event != ev.core() && q.moveToFront(ev) {
+			last := len(q.sent.entries()) - 1
+			if !q.inOrder && q.sent.entries()[last].Event != ev.core() && q.moveToFront(ev) {
 				last = 0
 			}
-			entries[i] = (*q.sent)[last]
+			entries[i] = q.sent.entries()[last]
 			entries[i].Event.Keep()
 			q.store.Release(entries[i].Event)
-			q.setSent(slices.Delete(*q.sent, last, last+1))
+			q.sent.remove(last)
+			q.recycleSent()
 		}
 		entries[i].Event = ev.core()
 		q.inFlight -= ev.Count()

@@ -80,7 +80,7 @@ func (r *Receiver) exhaustedEvent() (*Event, time.Time) {
 	if r.failures.state == closed || r.failures.repeats.stage != storing || r.queue.inFlight != 1 {
 		return nil, time.Time{}
 	}
-	e := (*r.queue.sent)[0]
+	e := r.queue.sent.entries()[0]
 	e.Event.Keep()
 	return (*Event)(e.Event), time.Unix(0, e.At+r.queue.store.Correction())
 }

@@ -70,7 +70,7 @@ func (q *Queue) markOldest(n int, delivered bool, reason Reason) {
 	if q.followed == nil || !q.inOrder || q.sent == nil {
 		return
 	}
-	for _, e := range (*q.sent)[:min(n, len(*q.sent))] {
+	for _, e := range q.sent.entries()[:min(n, len(q.sent.entries()))] {
 		f := q.followed[(*Event)(e.Event)]
 		if f == nil {
 			continue
