@@ -122,6 +122,7 @@ func (e *Event) Keep() { e.core().Keep() }
 // BorrowBundle returns a bundle of count events with an empty Tail, to which the caller appends at most size bytes, in
 // a format that only the queue's owner knows. The caller offers it with [Queue.OfferTagged], never to a [Topic], and then
 // calls [Event.Release]. Counts and limits are in events, but a bundle is queued and dropped as a unit.
+// With a count of 0 it returns an ordinary event, whose Tail and Cost the caller completes; see [BorrowEvent].
 func BorrowBundle(count, size int) *Event { return (*Event)(backlog.Borrow(count, size)) }
 
 // IsBundle reports whether the event was made by [BorrowBundle].

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"floe/topics"
+	"floe/transport/ice/proto"
 )
 
 // Sink delivers events to subscribers that select topics by name, such as NATS clients.
@@ -11,6 +12,11 @@ type Sink interface {
 	// Put is called by the publisher for each topic that an event reaches. It must not keep the event. It may wait for
 	// the spool only if wait is set.
 	Put(id topics.ID, name string, ev *Event, b *Burst, wait bool)
+}
+
+// bundlingSink is a Sink that takes many events at once, without an [Event] for each.
+type bundlingSink interface {
+	PutAll(id topics.ID, name string, events []proto.Event, b *Burst)
 }
 
 type noSink struct{}
@@ -26,12 +32,30 @@ func (h *Hub) Lookup(name string) (t *Topic, sinkOnly bool) {
 	if t == nil {
 		return nil, true
 	}
-	for _, tap := range h.taps {
+	return t, found.bare && !t.isObserved()
+}
+
+// isObserved reports whether a tap or a trace wants the topic's events.
+func (t *Topic) isObserved() bool {
+	for _, tap := range t.hub.taps {
 		if tap.Wants(t.id) {
-			return t, false
+			return true
 		}
 	}
-	return t, found.bare && t.watches.All() == nil
+	return t.watches.All() != nil
+}
+
+// DeliverToSink is like [Topic.Deliver] for each of the events, if they would reach only the sink. Otherwise it does nothing,
+// and reports false. Each event must have an encapsulation.
+func (t *Topic) DeliverToSink(events []proto.Event, b *Burst) bool {
+	sink, bundles := t.hub.sink.(bundlingSink)
+	f := t.current()
+	if !bundles || f.durable || len(f.own) > 0 || t.isObserved() {
+		return false
+	}
+	t.arrived.Add(uint64(len(events)))
+	sink.PutAll(t.id, t.name, events, b)
+	return true
 }
 
 // nameCache caches topic lookups for one version of the graph. With many topics, a map is several times faster than the

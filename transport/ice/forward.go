@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
+	"sync"
 
 	"floe/fsm"
 	"floe/transport/delivery"
@@ -58,17 +59,61 @@ func (l *linkObject) forward(_ context.Context, c *server.Call) error {
 		}
 		c.Out = linkkey.AppendOffer(c.Out, c.SizeLimit())
 	}
+	return cmp.Or(l.deliverIfNew(c, numbers), checkAccepted(c.Request))
+}
+
+// eventRun holds consecutive events of a forward request, which are delivered together.
+type eventRun [256]proto.Event
+
+var eventRuns = sync.Pool{New: func() any { return new(eventRun) }}
+
+var noParameters = proto.AppendEmptyEncapsulation(nil, proto.Encoding11)
+
+// deliverIfNew delivers the events of a request, unless it is a duplicate. An empty or malformed request is not recorded.
+func (l *linkObject) deliverIfNew(c *server.Call, numbers proto.Context) error {
+	memory := eventRuns.Get().(*eventRun)
+	defer eventRuns.Put(memory)
+	run := memory[:0]
 	var failed error
+	flush := func() {
+		if len(run) > 0 && failed == nil {
+			failed = l.deliverAll(run, burst(c.Request))
+		}
+		clear(run)
+		run = run[:0]
+	}
 	decided, wanted := false, false
 	err := proto.ForEachEvent(c.Encaps, func(e proto.Event) {
 		if !decided {
 			decided, wanted = true, l.isNew(numbers)
 		}
-		if wanted && failed == nil {
-			failed = l.deliver(&e, burst(c.Request))
+		if !wanted {
+			return
+		}
+		if len(e.Encaps) == 0 {
+			e.Encaps = noParameters
+		}
+		run = append(run, e)
+		if len(run) == len(memory) {
+			flush()
 		}
 	})
-	return cmp.Or(err, failed, checkAccepted(c.Request))
+	flush()
+	return cmp.Or(err, failed)
+}
+
+func (l *linkObject) deliverAll(events []proto.Event, b *delivery.Burst) error {
+	if t, ours := l.topic.(*delivery.Topic); ours {
+		if delivered := t.DeliverToSink(events, b); delivered {
+			return nil
+		}
+	}
+	for i := range events {
+		if err := l.deliver(&events[i], b); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func notNow(reason string) error {

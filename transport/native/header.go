@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
@@ -38,6 +39,7 @@ func (c *converter) keep(b []byte) {
 func (c *converter) event(m *Msg) *delivery.Event {
 	operation, mode, encapsulated := DefaultOperation, proto.ModeNormal, false
 	var context proto.Context
+	var cost int32
 	payload := m.Data[m.Header:]
 	if m.Header > 0 {
 		fields := parseHeader(m.Data[:m.Header])
@@ -52,15 +54,19 @@ func (c *converter) event(m *Msg) *delivery.Event {
 		delete(fields, headerMode)
 		delete(fields, headerEncapsulation)
 		context = proto.NewContext(fields)
+		cost = topics.ParseCost([]byte(fields["cost"]))
 	}
-	b := proto.AppendTail(c.buf[:0], operation, mode, context, nil)
+	head := proto.AppendTail(c.buf[:0], operation, mode, context, nil)
+	c.keep(head)
+	ev := delivery.BorrowBundle(0, len(head)+payloadOverhead+len(payload))
+	ev.Cost = cost
+	ev.Tail = append(ev.Tail, head...)
 	if encapsulated {
-		b = append(b, payload...)
+		ev.Tail = append(ev.Tail, payload...)
 	} else {
-		b = AppendPayload(b, payload)
+		ev.Tail = AppendPayload(ev.Tail, payload)
 	}
-	c.keep(b)
-	return delivery.BorrowEvent(&proto.Request{Tail: b, Context: context}).MarkForeign()
+	return ev.MarkForeign()
 }
 
 func isEncapsulation(b []byte) bool {
@@ -84,9 +90,17 @@ func parseHeader(block []byte) map[string]string {
 
 // message converts an event to a message. The result is valid until the next call, and only as long as ev is.
 func (c *converter) message(ev *delivery.Event) Msg {
-	const version = "NATS/1.0\r\n"
 	parts := ev.Parts()
-	b := append(c.buf[:0], version...)
+	b, m := appendMessage(c.buf[:0], &parts)
+	c.keep(b)
+	return m
+}
+
+// appendMessage converts an event to a message. A message with headers is appended to dst; any other points into the event.
+func appendMessage(dst []byte, parts *proto.Event) ([]byte, Msg) {
+	const version = "NATS/1.0\r\n"
+	start := len(dst)
+	b := append(dst, version...)
 	if string(parts.Operation) != DefaultOperation {
 		b = appendValue(append(b, headerOperation...), parts.Operation)
 	}
@@ -98,13 +112,11 @@ func (c *converter) message(ev *delivery.Event) Msg {
 		b, payload = append(b, headerEncapsulation+": true\r\n"...), parts.Encaps
 	}
 	b = appendContext(b, parts.Context)
-	if len(b) == len(version) {
-		c.keep(b)
-		return Msg{Data: payload}
+	if len(b) == start+len(version) {
+		return b[:start], Msg{Data: payload}
 	}
 	b = append(append(b, "\r\n"...), payload...)
-	c.keep(b)
-	return Msg{Data: b, Header: len(b) - len(payload)}
+	return b, Msg{Data: b[start:], Header: len(b) - start - len(payload)}
 }
 
 // appendName appends the key of a context entry, escaped for use as a header name.

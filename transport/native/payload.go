@@ -29,7 +29,12 @@ type Message struct {
 }
 
 // Payload returns an Ice encapsulation (encoding 1.1) that contains only data, as one sequence<byte>.
-func Payload(data []byte) []byte { return AppendPayload(make([]byte, 0, len(data)+11), data) }
+func Payload(data []byte) []byte {
+	return AppendPayload(make([]byte, 0, len(data)+payloadOverhead), data)
+}
+
+// payloadOverhead is the most that [Payload] adds to its data.
+const payloadOverhead = 11
 
 // AppendPayload appends what [Payload] returns.
 func AppendPayload(dst, data []byte) []byte {

@@ -5,11 +5,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"floe/topics"
-	"floe/topics/subject"
 	"floe/transport/delivery"
 )
 
@@ -57,10 +55,18 @@ func (r *router) address(name []byte, topic topics.ID) {
 
 // add adds a message, whose bytes must stay unchanged until commit.
 func (r *router) add(m *Msg) {
-	limit := r.native.bundles.Load()
-	if len(r.msgs) >= limit.events || r.size+m.size() > limit.bytes {
+	if !r.hasRoomFor(m) {
 		r.commit()
 	}
+	r.collect(m)
+}
+
+func (r *router) hasRoomFor(m *Msg) bool {
+	limit := r.native.bundles.Load()
+	return len(r.msgs) < limit.events && r.size+m.size() <= limit.bytes
+}
+
+func (r *router) collect(m *Msg) {
 	r.msgs = append(r.msgs, *m)
 	r.size += m.size()
 }
@@ -93,15 +99,8 @@ func (r *router) commit() {
 	r.reached = false
 	matched, reply := r.match(), isAnyInbox(r.subject)
 	onlyObserved := reply && matched && !slices.ContainsFunc(r.matches, (*subscription).awaitsReplies)
-	switch {
-	case !matched:
-	case len(r.msgs) == 1 || !r.overlap():
-		r.offer(r.msgs)
-	default:
-		for i := range r.msgs {
-			r.match()
-			r.offer(r.msgs[i : i+1])
-		}
+	if matched {
+		r.offerCollected()
 	}
 	unclaimed := reply && !r.reached
 	if onlyObserved {
@@ -117,6 +116,22 @@ func (r *router) commit() {
 		r.burst.Flush()
 		time.Sleep(pause)
 	}
+	r.dropCollected()
+}
+
+// offerCollected offers the collected messages to the subscriptions that match has found.
+func (r *router) offerCollected() {
+	if len(r.msgs) == 1 || !r.overlap() {
+		r.offer(r.msgs)
+		return
+	}
+	for i := range r.msgs {
+		r.match()
+		r.offer(r.msgs[i : i+1])
+	}
+}
+
+func (r *router) dropCollected() {
 	clear(r.msgs)
 	r.msgs, r.size = r.msgs[:0], 0
 }
@@ -319,31 +334,4 @@ func (r *router) receive(topic topics.ID, bundle []byte) error {
 	r.commit()
 	r.envelope = envelope{} // it points into the frame, which may be large
 	return nil
-}
-
-// eventRouter routes events that did not come from a client.
-type eventRouter struct {
-	router
-	converter
-}
-
-var eventRouters = sync.Pool{New: func() any { return new(eventRouter) }}
-
-// Put offers an event to the subscriptions that match its topic; see [delivery.Sink].
-func (n *Native) Put(id topics.ID, name string, ev *delivery.Event, b *delivery.Burst, wait bool) {
-	if n.subjects.Len() == 0 {
-		return
-	}
-	r := eventRouters.Get().(*eventRouter)
-	r.subject = subject.Append(r.subject[:0], name)
-	r.route(n, id, ev, b, wait)
-}
-
-// route offers an event to the subscriptions that match r.subject, and returns r to its pool.
-func (r *eventRouter) route(n *Native, id topics.ID, ev *delivery.Event, b *delivery.Burst, wait bool) {
-	r.native, r.topic, r.burst, r.wait = n, id, b, wait
-	if r.match() {
-		r.offer([]Msg{r.message(ev)})
-	}
-	eventRouters.Put(r)
 }
