@@ -21,6 +21,8 @@ const (
 	// and no link waits long for another's turn on a slow one.
 	requestShare = 16
 	minRequest   = 8 << 10
+	// A fast line without delay has little in flight. Its requests hold 1/answeredShare of what it has lately answered.
+	answeredShare = 512
 
 	// The kernel holds lineUnsent bytes beyond TCP's window, and the writer gathers lineWrite. A quiet link waits for both.
 	lineUnsent = 32 << 10
@@ -112,7 +114,7 @@ func (l *line) admit(s *link) (t turn, ok bool) {
 		return t, false
 	}
 	l.quiet.remove(s)
-	t.bytes = max(minRequest, l.inFlight/requestShare)
+	t.bytes = max(minRequest, l.inFlight/requestShare, min(l.answered.bytes/answeredShare, forwardBytes))
 	return t, true
 }
 
