@@ -1,8 +1,9 @@
 // Package client is the Go client of floe's HTTP API. Start with [New] and [Config].
 //
 // A client tries the configured nodes in order. It skips a node that refuses the connection immediately, and an
-// unresponsive one after its share of the timeout. Before it sends a change, it checks that the node responds, so that
-// a dead node is reported as unreachable rather than as an unknown outcome.
+// unresponsive one after its share of the timeout. Later calls and streams start at the address after an unresponsive
+// node, so keep one client for all calls. Before it sends a change, it checks that the node responds, so that a dead
+// node is reported as unreachable rather than as an unknown outcome.
 //
 // Use errors.As to get the *[api.Error] from an error, and act on its Kind. An error of kind [api.Unreachable] also
 // wraps the *net.OpError that caused it, if there is one.
@@ -24,6 +25,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -82,7 +84,8 @@ type Client struct {
 	config                 Config
 	http                   *http.Client
 	answerLimit, lineLimit int
-	plan                   *api.Plan // if set, changes are only planned; see Plan
+	plan                   *api.Plan     // if set, changes are only planned; see Plan
+	first                  *atomic.Int64 // index of the address at which calls start; shared with the copies that Plan makes
 }
 
 // New returns a client. Call Close to release its connections.
@@ -96,7 +99,8 @@ func New(config Config) *Client {
 		IdleConnTimeout:     30 * time.Second,
 		TLSClientConfig:     config.TLS,
 	}
-	return &Client{config: config, http: &http.Client{Transport: transport}, answerLimit: answerLimit, lineLimit: lineLimit}
+	return &Client{config: config, http: &http.Client{Transport: transport}, answerLimit: answerLimit, lineLimit: lineLimit,
+		first: new(atomic.Int64)}
 }
 
 // Close closes idle connections.
@@ -123,12 +127,13 @@ func (c *Client) call(ctx context.Context, r request, out any) error {
 	return c.preferMember(ctx, r, func(address string, r request, left int) error { return c.try(ctx, address, r, left, out) })
 }
 
-// failover tries the addresses in order until one succeeds or fails in a way that
+// failover tries the addresses in order, from c.first on, until one succeeds or fails in a way that
 // another node would too. left counts the untried addresses, including this one.
 func (c *Client) failover(ctx context.Context, try func(address string, left int) error) error {
 	var failed []error
-	for i, address := range c.config.Addresses {
-		err := try(address, len(c.config.Addresses)-i)
+	r := c.newRotation()
+	for left := len(c.config.Addresses); left > 0; left-- {
+		err := try(c.currentAddress(&r), left)
 		if err == nil {
 			return nil
 		}
@@ -136,6 +141,7 @@ func (c *Client) failover(ctx context.Context, try func(address string, left int
 		if !canFailOver(err) || ctx.Err() != nil {
 			break
 		}
+		r.next++
 	}
 	return combineErrors(failed)
 }
@@ -168,6 +174,7 @@ func (c *Client) send(ctx context.Context, address string, r request, out any) e
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, int64(c.answerLimit)+1))
 	if err != nil {
+		c.skipIfSilent(address, err)
 		return transportError(address, r, err)
 	}
 	if len(body) > c.answerLimit {
@@ -201,6 +208,7 @@ func (c *Client) start(ctx context.Context, address string, r request) (*http.Re
 		return nil, unreachable(address, why+"; "+wrongPortHint)
 	}
 	if err != nil {
+		c.skipIfSilent(address, err)
 		return nil, transportError(address, r, err)
 	}
 	if response.StatusCode/100 != 2 {

@@ -67,10 +67,10 @@ type Watch struct {
 	open     *watchStream // nil while disconnected
 }
 
-// Watch starts a watch of the changes after index from, or after the current index if from is nil. It runs until ctx is
-// done or Close is called.
+// Watch starts a watch of the changes after index from. If from is nil, it starts at the index that is current at the
+// first call of Next. It runs until ctx is done or Close is called.
 func (c *Client) Watch(ctx context.Context, from *uint64) *Watch {
-	w := &Watch{client: c, ctx: ctx}
+	w := &Watch{client: c, ctx: ctx, rotation: c.newRotation()}
 	if from != nil {
 		w.from = strconv.FormatUint(*from, 10)
 	}
@@ -130,6 +130,7 @@ func (c *Client) watch(ctx context.Context, address, from string) (*watchStream,
 // event reads one server-sent event.
 func (s *watchStream) event() (WatchEvent, error) {
 	s.timer.Reset(streamIdleTimeout)
+	defer s.timer.Stop() // the caller's time between reads does not count
 	var name, data string
 	var ev WatchEvent
 	for s.lines.Scan() {

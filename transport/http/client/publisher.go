@@ -55,8 +55,8 @@ func (p *Publisher) Publish(ctx context.Context, payloads [][]byte) (int, error)
 
 // selectNode moves r to the first node that accepts an empty batch.
 func (c *Client) selectNode(ctx context.Context, r *rotation, empty request) error {
-	return c.failover(ctx, func(_ string, left int) error {
-		r.next = len(c.config.Addresses) - left
+	return c.failover(ctx, func(address string, _ int) error {
+		*r = c.rotationAt(address)
 		return c.sendBatch(ctx, r, empty)
 	})
 }

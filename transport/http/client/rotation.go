@@ -2,6 +2,10 @@ package client
 
 import (
 	"context"
+	"errors"
+	"io"
+	"slices"
+	"syscall"
 	"time"
 )
 
@@ -9,10 +13,34 @@ import (
 const retryInterval = 100 * time.Millisecond
 
 // rotation selects the node that serves a long-lived operation, such as a stream or a watch, and moves on to the next
-// node when it fails. The zero value starts at the first address.
+// node when it fails.
 type rotation struct {
 	next  int       // index of the current address, modulo their number
 	until time.Time // when to give up; zero while a node is serving
+}
+
+// newRotation returns a rotation at the address where calls start.
+func (c *Client) newRotation() rotation { return rotation{next: int(c.first.Load())} }
+
+// rotationAt returns a rotation at one of the configured addresses.
+func (c *Client) rotationAt(address string) rotation {
+	return rotation{next: slices.Index(c.config.Addresses, address)}
+}
+
+// skip makes later calls start after an address, and so try it last.
+func (c *Client) skip(address string) {
+	c.first.Store(int64(c.rotationAt(address).next + 1))
+}
+
+// skipIfSilent skips an address after a failed exchange. A node that refuses or closes the connection costs no wait, so
+// it keeps its place and is used again after its restart.
+func (c *Client) skipIfSilent(address string, err error) {
+	for _, prompt := range []error{syscall.ECONNREFUSED, syscall.ECONNRESET, io.EOF, context.Canceled} {
+		if errors.Is(err, prompt) {
+			return
+		}
+	}
+	c.skip(address)
 }
 
 // currentAddress returns the address that r has selected.

@@ -52,13 +52,16 @@ type lineStream struct {
 	body    io.ReadCloser
 	lines   *bufio.Scanner
 	cancel  context.CancelFunc
-	timer   *time.Timer // cancels the request if the node is unresponsive
+	timer   *time.Timer // cancels the request if the node is unresponsive; stopped between reads
 }
 
 // openLines opens a stream that runs until ctx is done or close is called. The node must respond within the given time.
 func (c *Client) openLines(ctx context.Context, address, what string, r request, within time.Duration) (*lineStream, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	timer := time.AfterFunc(within, cancel)
+	timer := time.AfterFunc(within, func() {
+		c.skip(address)
+		cancel()
+	})
 	response, err := c.start(ctx, address, r)
 	if err != nil {
 		if !timer.Stop() {
@@ -71,6 +74,15 @@ func (c *Client) openLines(ctx context.Context, address, what string, r request,
 		lines: bufio.NewScanner(response.Body), cancel: cancel, timer: timer}
 	s.lines.Buffer(make([]byte, 0, 64<<10), c.lineLimit)
 	return s, nil
+}
+
+// readFirst decodes the line that confirms the stream, within the time given to openLines.
+func (s *lineStream) readFirst(into any) error {
+	err := s.read(into)
+	if expired := !s.timer.Stop(); expired {
+		return unreachable(s.address, "no answer in time")
+	}
+	return err
 }
 
 // read decodes the next line as JSON. It does not reset the timer.
@@ -146,7 +158,7 @@ func (c *Client) SubscribeTo(ctx context.Context, to Subscription) (*Stream, err
 	}
 	s := &Stream{client: c, request: r}
 	err := c.failover(ctx, func(address string, left int) (err error) {
-		s.rotation.next = len(c.config.Addresses) - left
+		s.rotation = c.rotationAt(address)
 		s.open, err = c.subscribe(ctx, address, r, max(time.Until(deadline)/time.Duration(left), time.Millisecond))
 		return err
 	})
@@ -164,7 +176,7 @@ func (c *Client) subscribe(ctx context.Context, address string, r request, withi
 	}
 	s := &eventStream{lineStream: lines}
 	var first api.Event
-	err = s.read(&first)
+	err = s.readFirst(&first)
 	switch {
 	case err == nil && first.Subscribed:
 		return s, nil

@@ -62,7 +62,7 @@ func (c *Client) traceAt(ctx context.Context, address string, r request) (*Trace
 		return nil, err
 	}
 	var first api.TraceLine
-	if err = lines.read(&first); err == nil && first.Tracing != "" {
+	if err = lines.readFirst(&first); err == nil && first.Tracing != "" {
 		coverage := cmp.Or(first.Coverage, &api.TraceCoverage{Traced: []string{first.Tracing}})
 		return &Trace{Node: first.Tracing, Coverage: coverage, lines: lines}, nil
 	}

@@ -1,0 +1,205 @@
+package client_test
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/memnet"
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+)
+
+// lateLine is how long healthyNode waits before the second line of a stream. It exceeds all timeouts of the client.
+const lateLine = time.Minute
+
+// healthyNode accepts every call, and sends two lines on each kind of stream.
+func healthyNode(w http.ResponseWriter, r *http.Request) {
+	first, second := "", `{"missed":7}`+"\n"
+	switch r.URL.Path {
+	case "/v1/events":
+		first = `{"subscribed":true}` + "\n"
+	case "/v1/trace/topic/next":
+		first = `{"tracing":"n1"}` + "\n"
+	case "/v1/watch":
+		first = "event: progress\nid: 1\ndata: {}\n\n"
+		second = "event: progress\nid: 7\ndata: {}\n\n"
+	}
+	if first == "" || r.Method != http.MethodGet {
+		io.WriteString(w, "{}")
+		return
+	}
+	io.WriteString(w, first)
+	w.(http.Flusher).Flush()
+	select {
+	case <-time.After(lateLine):
+		io.WriteString(w, second)
+	case <-r.Context().Done():
+	}
+}
+
+func mustSucceed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestStreamsMayBeReadLate(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := newClient(t, 3*time.Second, serve(t, healthyNode))
+		stream, err := c.Subscribe(t.Context(), []string{"A"})
+		mustSucceed(t, err)
+		defer stream.Close()
+		trace, err := c.TraceEvents(t.Context(), "A", 1, time.Hour)
+		mustSucceed(t, err)
+		defer trace.Close()
+		watch := c.Watch(t.Context(), nil)
+		defer watch.Close()
+		_, err = watch.Next()
+		mustSucceed(t, err)
+
+		time.Sleep(lateLine)
+		if got, err := stream.Next(); err != nil || got.Missed != 7 {
+			t.Errorf("stream: got %+v, %v", got, err)
+		}
+		if got, err := trace.Next(); err != nil || got.Missed != 7 {
+			t.Errorf("trace: got %+v, %v", got, err)
+		}
+		if got, err := watch.Next(); err != nil || got.Index != 7 {
+			t.Errorf("watch: got %+v, %v", got, err)
+		}
+
+		if got, err := stream.Next(); err != nil || got.Gap == "" {
+			t.Fatalf("after the end of the response: got %+v, %v, want a gap", got, err)
+		}
+		time.Sleep(lateLine)
+		if got, err := stream.Next(); err != nil || got.Missed != 7 {
+			t.Errorf("resumed stream: got %+v, %v", got, err)
+		}
+	})
+}
+
+// operations has one of each way in which the client chooses a node.
+var operations = map[string]func(*testing.T, *client.Client){
+	"read": func(t *testing.T, c *client.Client) {
+		_, err := c.Top(t.Context())
+		mustSucceed(t, err)
+	},
+	"change": func(t *testing.T, c *client.Client) {
+		mustSucceed(t, c.Publish(t.Context(), api.Publish{Topic: "A"}))
+	},
+	"plan": func(t *testing.T, c *client.Client) {
+		_, err := c.Plan(func(c *client.Client) error {
+			_, err := c.RemoveToken(t.Context(), "old")
+			return err
+		})
+		mustSucceed(t, err)
+	},
+	"publisher": func(t *testing.T, c *client.Client) {
+		p, err := c.NewPublisher(t.Context(), api.Publish{Topic: "A"})
+		mustSucceed(t, err)
+		_, err = p.Publish(t.Context(), [][]byte{{1}})
+		mustSucceed(t, err)
+	},
+	"stream": func(t *testing.T, c *client.Client) {
+		stream, err := c.Subscribe(t.Context(), []string{"A"})
+		mustSucceed(t, err)
+		stream.Close()
+	},
+	"trace": func(t *testing.T, c *client.Client) {
+		trace, err := c.TraceEvents(t.Context(), "A", 1, time.Hour)
+		mustSucceed(t, err)
+		trace.Close()
+	},
+	"watch": func(t *testing.T, c *client.Client) {
+		watch := c.Watch(t.Context(), nil)
+		defer watch.Close()
+		_, err := watch.Next()
+		mustSucceed(t, err)
+	},
+}
+
+func TestSilentNodeCostsOneWait(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		for firstName, first := range operations {
+			c := newClient(t, 3*time.Second, silent(t), serve(t, healthyNode), refused(t))
+			first(t, c)
+			for name, later := range operations {
+				start := time.Now()
+				later(t, c)
+				if took := time.Since(start); took > 0 {
+					t.Errorf("a %s after a %s waited %v", name, firstName, took)
+				}
+			}
+		}
+	})
+}
+
+func TestSkippedNodeIsStillTriedLast(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var frozen atomic.Value
+		node := func(name string) string {
+			return serve(t, func(w http.ResponseWriter, r *http.Request) {
+				if frozen.Load() == name {
+					<-r.Context().Done()
+				}
+				respond(200, []api.Topic{{Name: name}})(w, r)
+			})
+		}
+		c := newClient(t, 3*time.Second, node("n1"), node("n2"))
+		for _, step := range []struct{ frozen, want string }{{"", "n1"}, {"n1", "n2"}, {"", "n2"}, {"n2", "n1"}} {
+			frozen.Store(step.frozen)
+			if got, err := c.Topics(t.Context()); err != nil || got[0].Name != step.want {
+				t.Errorf("%+v: got %v, %v", step, got, err)
+			}
+		}
+	})
+}
+
+func TestFirstNodeKeepsItsPlaceAfterRefusalOrCancellation(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		first, closed := serve(t, respond(200, []api.Topic{{Name: "n1"}})), refused(t)
+		c := newClient(t, 3*time.Second, first, serve(t, respond(200, []api.Topic{{Name: "n2"}})))
+		var started atomic.Bool
+		c.SetDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+			if address == first && !started.Load() {
+				address = closed
+			}
+			return memnet.For(t).DialContext(ctx, network, address)
+		})
+		_, err := c.Topics(t.Context())
+		mustSucceed(t, err)
+		started.Store(true)
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		_, err = c.Topics(canceled)
+		wantKind(t, err, api.Cancelled, "canceled")
+		if got, err := c.Topics(t.Context()); err != nil || got[0].Name != "n1" {
+			t.Errorf("got %v, %v, want the response of n1", got, err)
+		}
+	})
+}
+
+func TestUnansweredChangeMovesOnlyLaterChanges(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		hangs := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+			io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		})
+		var received atomic.Int32
+		c := newClient(t, 3*time.Second, hangs, serve(t, func(w http.ResponseWriter, r *http.Request) {
+			received.Add(1)
+			healthyNode(w, r)
+		}))
+		wantKind(t, c.Publish(t.Context(), api.Publish{Topic: "A"}), api.UnknownOutcome, hangs)
+		mustSucceed(t, c.Publish(t.Context(), api.Publish{Topic: "A"}))
+		if got := received.Load(); got != 1 {
+			t.Errorf("the second node got %d events, want 1", got)
+		}
+	})
+}
