@@ -25,10 +25,12 @@ const page = {
   view: 'topics',
   turn: 0,
 
-  // remember keeps the view in the address, so that it can be sent to others.
-  remember(view, name) {
+  // remember keeps the view in the address, so that it can be sent to others. It adds a step for Back, unless replace is set.
+  remember(view, name, replace = false) {
     const hash = '#' + view + (name === undefined ? '' : '/' + encodeURIComponent(name));
-    if (location.hash !== hash) window.history.replaceState(null, '', hash);
+    if (hash === (location.hash || '#topics')) return;
+    if (replace) window.history.replaceState(null, '', hash);
+    else window.history.pushState(null, '', hash);
   },
 
   // refused notes that a call was not allowed.
@@ -146,7 +148,16 @@ function open(view) {
 }
 
 function tabs() {
-  for (const v of views) byID('tab-' + v).addEventListener('click', () => { page.remember(v, v === 'topics' ? page.topics.selected : undefined); open(v); });
+  for (const v of views) {
+    byID('tab-' + v).addEventListener('click', () => {
+      page.remember(v, { topics: page.topics.selected, clients: page.clients.topic }[v]);
+      open(v);
+    });
+  }
+  document.querySelector('.skip').addEventListener('click', (e) => {
+    e.preventDefault(); // the address must keep naming the view
+    byID('main').focus();
+  });
   document.querySelector('nav').addEventListener('keydown', (e) => {
     const there = views.filter((v) => !byID('tab-' + v).hidden);
     const step = { ArrowRight: 1, ArrowLeft: -1 }[e.key];
@@ -157,15 +168,15 @@ function tabs() {
   });
 }
 
-// goTo shows what the address says.
+// goTo shows what the address says. It leaves the address alone, or Back would add a step.
 function goTo() {
-  const [view, name] = location.hash.slice(1).split('/');
-  if (name !== undefined) {
-    try {
-      if (view === 'clients') page.clients.filter(decodeURIComponent(name));
-      else page.topics.select(decodeURIComponent(name), true);
-    } catch { /* no name: nothing to show */ }
-  }
+  const [view, encoded] = location.hash.slice(1).split('/');
+  let name;
+  try {
+    if (encoded !== undefined) name = decodeURIComponent(encoded);
+  } catch { /* no name: nothing to show */ }
+  if (view === 'clients') page.clients.filter(name ?? '');
+  else if (view === 'topics' || !views.includes(view)) page.topics.show(name, true);
   open(view);
 }
 
@@ -182,6 +193,7 @@ function tools() {
     if (e.target.returnValue === 'use') useToken(e.target.querySelector('input').value.trim());
     write(byID('token'), token() === '' ? 'Token …' : 'Token ✓');
     featureTest();
+    page.topics.failed.select(page.topics.selected); // forgets what the previous token could read, or was denied
     page.now();
   });
   write(byID('token'), token() === '' ? 'Token …' : 'Token ✓');

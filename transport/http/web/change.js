@@ -61,15 +61,32 @@ export function linkForm(from, page) {
   return form;
 }
 
-// unlink removes a link after a question.
-export async function unlink(l, page, said) {
-  const query = { from: l.from, to: l.to };
+// remove sends a DELETE request if the user agrees to its plan. It reports whether that succeeded.
+async function remove(said, page, question, done, path, query) {
   try {
-    if (!await confirmRemoval(`Remove the link from “${plain(l.from)}” to “${plain(l.to)}”, cost ${l.cost}?`, '/v1/links', query)) return;
+    if (!await confirmRemoval(question, path, query)) return false;
   } catch (e) {
     says(said, e.words, true);
     page.refused(e);
-    return;
+    return false;
   }
-  make(said, page, 'Link removed.', 'DELETE', '/v1/links', query);
+  return make(said, page, done, 'DELETE', path, query);
+}
+
+// unlink removes a link after a question.
+export function unlink(l, page, said) {
+  const question = `Remove the link from “${plain(l.from)}” to “${plain(l.to)}”, cost ${l.cost}?`;
+  return remove(said, page, question, 'Link removed.', '/v1/links', { from: l.from, to: l.to });
+}
+
+// destroyButton is a button that destroys a topic after a question.
+export function destroyButton(name, page, said) {
+  const onclick = async () => {
+    const done = `Topic “${plain(name)}” destroyed.`;
+    const destroyed = await remove(said, page, `Destroy the topic “${plain(name)}”?`, done, '/v1/topics', { name });
+    if (!destroyed || page.topics.selected !== name) return;
+    page.topics.select(undefined);
+    says(page.topics.form.said, done);
+  };
+  return el('p', { class: 'actions' }, el('button', { type: 'button', class: 'small bad', onclick }, 'Destroy topic'));
 }

@@ -66,7 +66,7 @@ export class Clients {
     /** @type {ReturnType<typeof setTimeout> | undefined} */
     let typing;
     this.#topic.addEventListener('input', () => {
-      page.remember('clients', this.#topic.value || undefined);
+      page.remember('clients', this.topic, true);
       this.#cursors = [''];
       clearTimeout(typing);
       typing = setTimeout(() => this.refresh(), typingMillis);
@@ -75,6 +75,9 @@ export class Clients {
     this.#previousButton.addEventListener('click', () => this.#turn(this.#cursors.slice(0, -1)));
     this.#nextButton.addEventListener('click', () => this.#turn([...this.#cursors, this.#next]));
   }
+
+  /** The topic or pattern that limits the list, if any. */
+  get topic() { return this.#topic.value || undefined; }
 
   /**
    * Limits the list to the subscribers of a topic, from the next refresh on.

@@ -75,7 +75,8 @@ export class Events {
     let fresh = [];
     let state = 'Connecting …', count = 0, missed = 0, transfer = 0, gap = '';
     const paint = () => {
-      this.#list.prepend(...fresh.slice(-shownEvents).reverse().map(({ at, event, line }) => row(at, event, line)));
+      const newest = fresh.slice(-shownEvents).reverse();
+      this.#list.prepend(...newest.map(({ at, event, line }) => eventRow(clock(at), event, line)));
       fresh = [];
       while (this.#list.children.length > shownEvents) this.#list.lastElementChild?.remove();
       const shown = count > shownEvents ? `, the last ${shownEvents} shown` : '';
@@ -127,11 +128,11 @@ const clock = (at) => at.toTimeString().slice(0, 8);
 
 /**
  * Returns one line for an event, which expands to its details.
- * @param {Date} at
+ * @param {string} label its time or position
  * @param {Received} event
  * @param {Line} line
  */
-function row(at, event, { call: values, undecoded }) {
+export function eventRow(label, event, { call: values, undecoded }) {
   const { text, size, typed } = payload(event);
   const named = event.operation !== 'message';
   const heading = `${plain(event.operation)}, ${bytes(size)}`;
@@ -143,7 +144,7 @@ function row(at, event, { call: values, undecoded }) {
   if (undecoded && (typed || named)) about.push(`not decoded: ${undecoded}`);
   if (context) about.push(`context ${context}`);
   return el('details', { class: 'event' },
-    el('summary', {}, el('span', { class: 'dim' }, clock(at)), el('code', {}, title.slice(0, 200)),
+    el('summary', {}, el('span', { class: 'dim' }, label), el('code', {}, title.slice(0, 200)),
       el('span', { class: 'dim' }, event.cost ? `cost ${event.cost}` : '')),
     el('p', { class: 'note' }, plain(about.join(', ').slice(0, shownBytes))),
     values ? el('code', {}, title) : el('code', {}, text, size > shownBytes ? ' …' : ''));

@@ -9,6 +9,7 @@ import { plain, plural } from './dom.js';
  * @typedef {{events: number, durable?: boolean, uncounted_nodes?: string[]}} Discarded
  * @typedef {{topic: string, subscribers?: string[], links?: string[], connected?: number, discarded?: Discarded}} Loss
  * @typedef {{losses?: Loss[], warnings?: string[]}} Plan
+ * @typedef {{op: string, from: string, to: string}} Change
  */
 
 /**
@@ -37,5 +38,9 @@ export function consequences(plan) {
  */
 export async function confirmRemoval(question, path, query) {
   const { data } = await call('DELETE', path + '/plan', query);
-  return confirm([question, ...consequences(data)].join('\n'));
+  /** @type {Change[]} */
+  const changes = data.changes ?? [];
+  const links = changes.filter((c) => c.op === 'unlink').map((c) => `− link “${plain(c.from)}” to “${plain(c.to)}”`);
+  // A browser cuts a long question short, so the links come after the losses and warnings.
+  return confirm([question, ...consequences(data), ...links].join('\n'));
 }

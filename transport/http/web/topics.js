@@ -5,10 +5,11 @@ import { charts } from './chart.js';
 import { clientItem, countText, missingNotes } from './clients.js';
 import { amount, byID, bytes, called, el, fill, lasting, plain, rate, whole } from './dom.js';
 import { Events } from './events.js';
+import { Failed } from './failed.js';
 import { Graph, modelOf } from './graph.js';
 import { countedTopics } from './rates.js';
 import { Rows } from './rows.js';
-import { linkForm, unlink } from './change.js';
+import { destroyButton, linkForm, unlink } from './change.js';
 import { Trace } from './trace.js';
 import { patch } from './view.js';
 
@@ -27,6 +28,7 @@ export class Topics {
     });
     this.graph = new Graph(byID('graph'), (name) => this.pick(name, true));
     this.events = new Events(page);
+    this.failed = new Failed(page);
     this.trace = new Trace(page, (hops) => this.graph.trace(hops));
     byID('topic-search').addEventListener('input', () => this.refill());
     byID('topic-order').addEventListener('change', () => this.refill());
@@ -79,15 +81,21 @@ export class Topics {
 
   // select chooses a topic; an undefined name none.
   select(name, into) {
+    if (this.page.view === 'topics') this.page.remember('topics', name);
+    this.show(name, into);
+  }
+
+  // show is select without a change of the address.
+  show(name, into) {
     if (name === this.selected) return;
     this.selected = name;
     this.answer = this.clients = undefined;
     this.events.select(name);
+    this.failed.select(name);
     this.trace.select(name);
     byID('topic-tools').hidden = name === undefined;
     this.linkedFrom([]);
     this.list.choose(name, into);
-    this.page.remember('topics', name);
     this.redraw();
     this.detail();
     this.refresh();
@@ -97,6 +105,7 @@ export class Topics {
   async refresh() {
     const name = this.selected;
     if (name === undefined) return;
+    this.failed.poll(this.policy(name)?.durable ?? false, this.page.status?.problems.length > 0);
     let answer, clients, incoming = [];
     try {
       [answer, clients, incoming] = (await Promise.all([
@@ -112,6 +121,8 @@ export class Topics {
     this.detail();
   }
 
+  policy(name) { return this.own?.topics.find((t) => t.name === name)?.policy; }
+
   // linkedFrom adds the links from other clusters to the graph, in place of the previous ones.
   linkedFrom(incoming) {
     const text = (links) => JSON.stringify(links.map((l) => [l.from, l.to, l.cost]));
@@ -124,9 +135,11 @@ export class Topics {
   detail() {
     const name = this.selected, on = this.page.editing;
     this.events.enable(on);
+    this.failed.draw();
     if (!this.form || this.form.name !== name || this.form.on !== on) {
       this.form = { name, on, said: el('p', { class: 'said', role: 'status' }) };
-      fill(byID('detail-form'), on && name !== undefined ? linkForm(name, this.page) : null, this.form.said);
+      const changes = on && name !== undefined ? [linkForm(name, this.page), destroyButton(name, this.page, this.form.said)] : [];
+      fill(byID('detail-form'), ...changes, this.form.said);
     }
     if (name === undefined) {
       patch(byID('detail-head'), el('h2', {}, 'All topics'), ...this.counters(this.page.rates.total));
@@ -157,7 +170,7 @@ export class Topics {
     const links = this.answer.filter((s) => s.link), subscribers = this.answer.filter((s) => !s.link);
     const out = this.model.out(name), into = this.model.into(name);
     return [
-      policyNote(this.own?.topics.find((t) => t.name === name)?.policy),
+      policyNote(this.policy(name)),
       el('div', { class: 'bar' }, el('h3', {}, 'Subscribers ', el('span', { class: 'count' }, countText(this.clients))),
         this.clients.total && name ? el('a', { href: '#clients/' + encodeURIComponent(name) }, 'Show in Clients') : null),
       ...missingNotes(this.clients),

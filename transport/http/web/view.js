@@ -7,7 +7,7 @@ import { Refused } from './api.js';
  * Page is what the views share; see app.js.
  * @typedef {object} Page
  * @property {boolean} editing Whether "Make changes" is on.
- * @property {(view: string, name?: string) => void} remember Stores the view in the URL.
+ * @property {(view: string, name?: string, replace?: boolean) => void} remember Stores the view in the URL.
  * @property {(error: unknown) => void} refused Opens the token dialog if the error calls for a token.
  * @property {{model: {names: Set<string>}}} topics
  */

@@ -4,12 +4,14 @@
 
 const path = require('node:path');
 const { chromium } = require('playwright-core');
-const stories = { ...require('./stories'), ...require('./traffic') };
+const stories = { ...require('./stories'), ...require('./traffic'), ...require('./manage') };
 
 const [story, url, shots, facts] = process.argv.slice(2);
 
 async function main() {
-  const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium', args: ['--no-sandbox', '--disable-gpu'] });
+  // Browsers trust loopback addresses as they trust HTTPS. Under the name floe.test, a page is treated as plain HTTP.
+  const args = ['--no-sandbox', '--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP floe.test 127.0.0.1'];
+  const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium', args });
   try {
     await stories[story](new Visit(browser), JSON.parse(facts));
   } finally {
@@ -21,19 +23,19 @@ async function main() {
 class Visit {
   constructor(browser) { this.browser = browser; this.url = url; }
 
-  async open({ width = 1280, height = 800, dark = false, hash = '', touch = false } = {}) {
+  async open({ width = 1280, height = 800, dark = false, hash = '', touch = false, expected = [] } = {}) {
     const context = await this.browser.newContext({ viewport: { width, height }, colorScheme: dark ? 'dark' : 'light', hasTouch: touch, isMobile: touch, reducedMotion: 'reduce' });
     context.setDefaultTimeout(60000);
     const page = await context.newPage();
     page.wrong = [];
-    page.expected = []; // what the console may say
+    page.expected = expected; // what the console may say
     page.on('pageerror', (e) => page.wrong.push('error in the page: ' + e.stack));
     page.on('console', (m) => {
       if (m.location().url.includes('/v1/history')) return; // the page asks whether the node has that call
       if (m.type() === 'error' && !page.expected.some((x) => m.text().includes(x))) page.wrong.push('console: ' + m.text());
     });
     page.on('dialog', (d) => {
-      if (!page.agree) page.wrong.push('a dialog: ' + d.message());
+      if (page.agree === undefined) page.wrong.push('a dialog: ' + d.message());
       page.agree ? d.accept() : d.dismiss();
     });
     page.on('request', (r) => { if (!r.url().startsWith(url)) page.wrong.push('asks elsewhere: ' + r.url()); });

@@ -1,0 +1,140 @@
+// @ts-check
+// The stories of ../manage_test.go and ../nginx_test.go: navigation, failed events, removals and a reverse proxy.
+'use strict';
+
+const assert = require('node:assert');
+const { good, holds, tab } = require('./stories');
+
+/**
+ * @typedef {import('./traffic').Page} Page
+ * @typedef {import('./traffic').Visit} Visit
+ */
+
+/**
+ * @param {Page | import('playwright-core').Locator} within
+ * @param {string} name
+ */
+const button = (within, name) => within.getByRole('button', { name, exact: true });
+
+/**
+ * @param {Page} page
+ * @param {string} token
+ */
+async function useToken(page, token) {
+  await page.locator('#token-dialog input').fill(token);
+  await button(page, 'Apply').click();
+}
+
+/**
+ * Clicks a button, answers its question, and returns the question.
+ * @param {Page} page
+ * @param {string} name
+ * @param {boolean} agree
+ */
+async function answer(page, name, agree) {
+  page.agree = agree;
+  const [dialog] = await Promise.all([page.waitForEvent('dialog'), button(page, name).click()]);
+  page.agree = undefined;
+  return dialog.message();
+}
+
+/** @param {Visit} visit */
+exports.backAndForward = async (visit) => {
+  const page = await visit.open({});
+  const pick = (/** @type {string} */ name) => page.locator('#topic-list .row', { hasText: name }).click();
+  await tab(page, 'Topics'); // already open, so no step
+  await pick('orders');
+  await page.locator('.skip').press('Enter'); // no step either
+  await pick('audit');
+  await tab(page, 'Clients');
+  await page.locator('#client-topic').pressSequentially('orders');
+  await tab(page, 'Nodes');
+  const topic = (/** @type {string} */ name) => () => page.locator('#detail h2', { hasText: name }).waitFor();
+  const clients = async () => {
+    await page.locator('#clients').waitFor();
+    assert.equal(await page.locator('#client-topic').inputValue(), 'orders');
+  };
+  const steps = [topic('All topics'), topic('orders'), topic('audit'), clients, () => page.locator('#nodes').waitFor()];
+  for (const shown of steps.slice(0, -1).reverse()) {
+    await page.goBack();
+    await shown();
+  }
+  assert.equal(new URL(page.url()).hash, '');
+  await page.reload();
+  for (const shown of steps.slice(1)) {
+    await page.goForward();
+    await shown();
+  }
+  await visit.done(page);
+};
+
+/**
+ * @param {Visit} visit
+ * @param {{markup: string, reader: string, manager: string, owner: string}} facts
+ */
+exports.failedEvents = async (visit, { markup, reader, manager, owner }) => {
+  const page = await visit.open({ hash: '#topics/orders', expected: ['401', '403', '404'] });
+  const billing = page.locator('#failed .item', { hasText: 'billing' });
+  await useToken(page, owner);
+  await holds(page, '#failed', 'Failed events 4', '<i>shipping', '2 events on node n1');
+  for (const name of ['Replay', 'Discard', 'Destroy topic']) assert.equal(await button(page, name).count(), 0, name);
+  await button(billing, 'Show').click();
+  await holds(page, '#failed-events', markup, 'second', 'floe.id');
+  assert.equal(await page.locator('main img, main b, main i').count(), 0);
+  await page.getByLabel('Make changes').check();
+  await page.locator('#failed summary').first().click();
+  for (const width of [360, 1280]) {
+    await page.setViewportSize({ width, height: 800 });
+    await page.locator('#failed').evaluate((section) => section.scrollIntoView());
+    await visit.shot(page, `failed-${width}`);
+    await good(page, `failed events at ${width}`);
+  }
+
+  await page.locator('#token').click();
+  await useToken(page, reader);
+  await holds(page, '#failed', 'Permission denied');
+  assert.equal(await page.locator('#failed .item, #failed .event').count(), 0, 'left from the previous token');
+  await button(page, 'Destroy topic').click();
+  await holds(page, '#detail-form', 'Permission denied');
+  await visit.shot(page, 'failed-denied');
+
+  await page.locator('#token').click();
+  await useToken(page, manager);
+  await button(billing, 'Show').click();
+  await holds(page, '#failed-said', 'Permission denied', 'subscribe');
+  await button(billing, 'Replay').click();
+  await holds(page, '#failed-said', 'publish', 'Permission denied');
+
+  await page.locator('#token').click();
+  await useToken(page, owner);
+  await button(billing, 'Replay').click();
+  await holds(page, '#failed', 'Replayed 2 events.', 'Failed events 2');
+  assert.match(await answer(page, 'Discard', false), /− 2 failed events for “<i>shipping” on node n1/);
+  await answer(page, 'Discard', true);
+  await holds(page, '#failed', 'Discarded 2 events.', 'Failed events 0');
+  await holds(page, '#detail-body', '2 delivered');
+
+  const plan = await answer(page, 'Destroy topic', false);
+  for (const loss of ['subscriber “billing”', 'link “orders” to “audit”', 'link “shop” to “orders”']) {
+    assert.ok(plan.includes(loss), plan);
+  }
+  await answer(page, 'Destroy topic', true);
+  await holds(page, '#detail', 'All topics', 'Topic “orders” destroyed.');
+  await visit.done(page);
+};
+
+/** @param {Visit} visit */
+exports.behindNginx = async (visit) => {
+  const page = await visit.open({ expected: ['Cross-Origin-Opener-Policy'] }); // ignored over plain HTTP
+  assert.equal(await page.evaluate('isSecureContext'), false, 'the origin check must depend on Host');
+  await page.getByLabel('Make changes').check();
+  await page.locator('#create [name=name]').fill('orders');
+  await button(page, 'Create').click();
+  await holds(page, '#create', 'Topic “orders” created.');
+  await button(page, 'Watch').click();
+  await holds(page, '#event-status', 'Watching');
+  await page.getByLabel('Text to publish').fill('through the proxy');
+  await button(page, 'Publish').click();
+  await holds(page, '#event-list', 'through the proxy');
+  await visit.done(page);
+};
