@@ -26,6 +26,7 @@ type streamer struct {
 // writeLines calls write with a context that is canceled when the client disconnects or the server shuts down.
 func (s *streamer) writeLines(w http.ResponseWriter, r *http.Request, contentType string, write func(context.Context, *lineWriter)) {
 	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the lines back until its buffer is full
 	lines := &lineWriter{to: w, control: http.NewResponseController(w)}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
