@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"floe/cluster/internal/health"
@@ -149,4 +150,31 @@ func (n *Node) AwaitCurrent(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// AwaitCurrentWhilePeersRun is like [Node.AwaitCurrent], but goes on waiting while the other voters seem to run, for at
+// most a minute. They may take that long to resolve this node's name to a new address.
+func (n *Node) AwaitCurrentWhilePeersRun(ctx context.Context) error {
+	limit, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	err := n.AwaitCurrent(ctx)
+	ranBefore := false // peers that have only just admitted this node get one more round to elect a leader
+	for err != nil && limit.Err() == nil && !n.life.State().Idle() {
+		run := n.peersRun(limit)
+		if !run && !ranBefore {
+			break
+		}
+		ranBefore = run
+		if n.AwaitCurrent(limit) == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+// peersRun reports whether a voter names a leader, or closes the connection without a response.
+func (n *Node) peersRun(ctx context.Context) bool {
+	voters := n.voters()
+	hellos, failed := rpc.Gather(ctx, n.peers.PollTimeout, voters, n.peers.HelloTo)
+	return slices.ContainsFunc(voters, func(id string) bool { return hellos[id].Leader != "" || rpc.HungUp(failed[id]) })
 }

@@ -51,6 +51,38 @@ func TestAwaitCurrentWaitsForALeaderOrGivesUp(t *testing.T) {
 	})
 }
 
+func TestStartingNodeWaitsUpToAMinuteWhileAPeerNamesALeader(t *testing.T) {
+	for name, test := range map[string]struct {
+		cutFor, atLeast, atMost time.Duration
+		peersStopped, current   bool
+	}{
+		"the leader arrives late":  {cutFor: 15 * time.Second, atLeast: 15 * time.Second, atMost: 30 * time.Second, current: true},
+		"the leader never arrives": {cutFor: time.Hour, atLeast: time.Minute, atMost: time.Minute},
+		"the peers are stopped":    {cutFor: time.Hour, peersStopped: true, atMost: 3 * time.Second},
+	} {
+		bubble(t, func(t *testing.T) {
+			c := clustertest.New(t, 3, func(cfg *cluster.Config) { cfg.Timing = cluster.LAN })
+			c.WaitReady()
+			n := c.Follower()
+			n.Stop()
+			for _, peer := range c.Nodes {
+				c.Network.Cut(peer.Name, n.Name)
+				if test.peersStopped {
+					peer.Stop()
+				}
+			}
+			n.Start()
+			begun := time.Now()
+			heal := time.AfterFunc(test.cutFor, c.Network.HealAll)
+			defer heal.Stop()
+			err := n.AwaitCurrentWhilePeersRun(t.Context())
+			if took := time.Since(begun); (err == nil) != test.current || took < test.atLeast || took > test.atMost {
+				t.Errorf("%s: got %v after %v", name, err, took)
+			}
+		})
+	}
+}
+
 func TestAwaitCurrentGivesUpSoonAfterLosingTheLeader(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, func(cfg *cluster.Config) { cfg.Timing = cluster.LAN })

@@ -5,4 +5,5 @@ var (
 	_ tcpConn                       = (*windowed)(nil)
 	_ tcpConn                       = (*recordConn)(nil)
 	_ interface{ WrongPort() bool } = httpPortError{}
+	_ interface{ HungUp() bool }    = hangUpError{}
 )

@@ -145,8 +145,15 @@ func unexpectedEOF(err error, n int) error {
 // includes the TLS handshake, and errClosedOnRead before it responded.
 var (
 	errClosedOnWrite = errors.New("closed by the peer before it took a byte")
-	errClosedOnRead  = errors.New("closed by the peer before it answered")
+	errClosedOnRead  = error(hangUpError{})
 )
+
+type hangUpError struct{}
+
+func (hangUpError) Error() string { return "closed by the peer before it answered" }
+
+// HungUp returns true. It is a marker method, like [NotSentError.NotSent].
+func (hangUpError) HungUp() bool { return true }
 
 // closedByPeer reports whether err means that the peer closed or reset the connection.
 func closedByPeer(err error) bool {

@@ -115,6 +115,13 @@ func Listening(err error) bool {
 	return errors.As(err, new(*Error)) || errors.As(err, &e) && e.Answers() && !Starting(err)
 }
 
+// HungUp reports whether a call failed because the address accepted the connection and closed it without a response, as
+// a peer port does that does not admit this host.
+func HungUp(err error) bool {
+	var e interface{ HungUp() bool }
+	return errors.As(err, &e) && e.HungUp()
+}
+
 // Stalled reports whether a call failed because the address accepted the connection and then stayed silent.
 func Stalled(err error) bool {
 	var e interface{ Answers() bool }

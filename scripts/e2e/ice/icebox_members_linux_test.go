@@ -8,8 +8,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"floe/scripts/floetest"
 	"floe/scripts/peers"
@@ -399,5 +401,29 @@ func TestReplicasFollowALeaderThatTheyDoNotList(t *testing.T) {
 			t.Errorf("the unlisted replica cannot leave: %v", o)
 		}
 		r.awaitMembers("node0 node1 node3")
+	})
+}
+
+func TestMovedReplicaHoldsItsPublishersUntilTheOthersAdmitIt(t *testing.T) {
+	t.Parallel()
+	withListedReplicas(t, floetest.Binary(), func(r *listedReplicas) {
+		r.start("012", 0, 1, 2)
+		r.create("a", 0, 1, 2)
+		r.stop(2)
+		sub := peers.Subscribe(t, r.at(0), peers.CPP, "a")
+
+		r.ips[2] = r.ips[3]
+		peers.Server(t, r.program, r.config("012", 2))
+		r.awaitOutput(2, "status", "no leader")
+		var publisher sync.WaitGroup
+		defer publisher.Wait()
+		publisher.Go(func() { peers.Publish(t, r.at(2), peers.CPP, "a", "--mode", "twoway", "--count", "10") })
+		time.Sleep(5 * time.Second) // longer than a replica waits for peers that are stopped
+
+		for id := range 2 {
+			r.stop(id)
+			r.start("012", id)
+		}
+		sub.WaitEvents(10)
 	})
 }

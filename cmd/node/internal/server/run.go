@@ -169,7 +169,11 @@ func (p *part) end() {
 // awaitState makes the node accept events and messages once its replica has caught up. Before that, they would miss the
 // latest subscribers and routes.
 func (n *Node) awaitState(ctx context.Context) error {
-	if err := n.cluster.AwaitCurrent(ctx); err != nil && ctx.Err() == nil {
+	awaitCurrent := n.cluster.AwaitCurrent
+	if n.options.IceService.Replica != nil {
+		awaitCurrent = n.cluster.AwaitCurrentWhilePeersRun
+	}
+	if err := awaitCurrent(ctx); err != nil && ctx.Err() == nil {
 		n.log.Warn("forwarding by the local replica, which may lack the latest changes", "why", err)
 	}
 	n.awaitReplicas(ctx)
