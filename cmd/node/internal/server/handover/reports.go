@@ -65,6 +65,7 @@ func (s *Service) Report(ctx context.Context) error {
 	var pending []string
 	for repeats := 0; wake.After(ctx, reportInterval); repeats++ {
 		s.review()
+		s.lookUpUnreported(ctx)
 		h, voters := s.own(), s.voters()
 		busy := h.Remaining > 0 || h.State == api.HandoverRunning
 		if news := busy || !reflect.DeepEqual(h, last); news && len(voters) > 0 {

@@ -52,13 +52,33 @@ func (s *Service) Problems() (problems []string) {
 // NoteRemoval records that a node was removed while it was down, and that no operator has read a warning of that. If no
 // voter has a report of its queues, they may hold durable events.
 func (s *Service) NoteRemoval(ctx context.Context, node string) {
-	replies, _ := lookupMethod.Gather(ctx, s.config.Cluster, s.voters(), node)
-	if !s.hasDurablePolicy() || s.latest(node, replies) != nil {
+	if !s.hasDurablePolicy() || s.hasReported(ctx, node) {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unreported = append(s.unreported, node)
+}
+
+// lookUpUnreported ends the doubt about each removed node that has reported to a voter, whose status then covers it. A
+// removed node reports only to the voters that it knows, and this node may have joined later.
+func (s *Service) lookUpUnreported(ctx context.Context) {
+	s.mu.Lock()
+	nodes := slices.Clone(s.unreported)
+	s.mu.Unlock()
+	for _, node := range nodes {
+		if s.hasReported(ctx, node) {
+			s.mu.Lock()
+			s.unreported = slices.DeleteFunc(s.unreported, func(id string) bool { return id == node })
+			s.mu.Unlock()
+		}
+	}
+}
+
+// hasReported reports whether this node, or a voter that responds, has a report of the given node.
+func (s *Service) hasReported(ctx context.Context, node string) bool {
+	replies, _ := lookupMethod.Gather(ctx, s.config.Cluster, s.voters(), node)
+	return s.latest(node, replies) != nil
 }
 
 // emptiedNote is the status line about a node that returned without its data. Durable events make it a problem.

@@ -89,3 +89,26 @@ func TestBacklogWithoutAReportIsUnknownIfAPolicyIsDurable(t *testing.T) {
 		wantOne(t, w.a.service.Lookup(t.Context(), "b").Warnings(), "")
 	})
 }
+
+func TestDoubtAboutARemovedNodeEndsOnceItReportsToAnotherVoter(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.view.Servers[1].Voter = true
+		w.view.Policies = []fsm.Policy{{Pattern: ">", Durable: true}}
+		w.around = func(step, to string, do func() error) error {
+			if step == reportMethod.Name && to == "b" { // g does not know its successor
+				return notSent{errBroken}
+			}
+			return do()
+		}
+		w.b.service.NoteRemoval(t.Context(), "g")
+		background(t, w.b.service.Report)
+		pass(time.Minute)
+		wantOne(t, w.b.service.Problems(), "may hold durable events")
+
+		stop := background(t, w.g.service.Report)
+		pass(3 * reportInterval)
+		wantOne(t, w.b.service.Problems(), "")
+		stop()
+		wantOne(t, w.a.service.Problems(), "500 queued events")
+	})
+}
