@@ -43,6 +43,9 @@ type Holder struct {
 	// Role is "" if the certificate has no floe URI.
 	Role fsm.Role
 	topics.Credential
+	// Intermediate is the lifetime of the first intermediate CA to expire, if that is before the certificate does. Otherwise
+	// it is zero. Only the node that verified the chain knows it.
+	Intermediate Lifetime `json:"-"`
 }
 
 // HolderOf describes a certificate, given the chains by which it was verified, if any.
@@ -56,6 +59,11 @@ func HolderOf(cert *x509.Certificate, chains [][]*x509.Certificate) Holder {
 	for _, chain := range chains {
 		for _, ca := range chain[min(1, len(chain)-1):] { // a chain of one is its own CA
 			h.Authorities = append(h.Authorities, authorityID(ca))
+		}
+	}
+	if needed := intermediatesOfLongest(chains); len(needed) > 0 {
+		if first := firstToExpire(needed); first.NotAfter.Before(cert.NotAfter) {
+			h.Intermediate = lifetimeOf(first)
 		}
 	}
 	return h

@@ -22,26 +22,36 @@ func (s *Source) EndsIfDue(now time.Time) (cert, authority time.Time) {
 }
 
 // neededIntermediates returns the CAs between the bundle's certificate and a trusted CA, in the chain that lasts longest.
-func (h *bundle) neededIntermediates() (needed []*x509.Certificate) {
+func (h *bundle) neededIntermediates() []*x509.Certificate {
 	presented, _ := x509.ParseCertificates(slices.Concat(h.pair.Certificate...)) // empty if there is no usable certificate
 	// A chain is valid when its first certificate ends, so these times also find a chain that has expired.
 	times := []time.Time{time.Now()}
 	for _, cert := range presented {
 		times = append(times, cert.NotAfter)
 	}
-	var latest time.Time
+	var all [][]*x509.Certificate
 	for _, at := range times {
 		chains, _ := chainsAt(at, h.pool, presented, x509.ExtKeyUsageAny) // checkOwn reports the lack of a chain
-		for _, chain := range chains {
-			issuers := chain[min(1, len(chain)-1):] // a chain of one is its own CA
-			first := slices.MinFunc(issuers, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-			if first.NotAfter.After(latest) {
-				latest = first.NotAfter
-				needed = issuers[:len(issuers)-1]
-			}
+		all = append(all, chains...)
+	}
+	return intermediatesOfLongest(all)
+}
+
+// intermediatesOfLongest returns the intermediate CAs of the verified chain that lasts longest.
+func intermediatesOfLongest(chains [][]*x509.Certificate) (needed []*x509.Certificate) {
+	var latest time.Time
+	for _, chain := range chains {
+		issuers := chain[min(1, len(chain)-1):] // a chain of one is its own CA
+		if ends := firstToExpire(issuers).NotAfter; ends.After(latest) {
+			latest = ends
+			needed = issuers[:len(issuers)-1]
 		}
 	}
 	return needed
+}
+
+func firstToExpire(list []*x509.Certificate) *x509.Certificate {
+	return slices.MinFunc(list, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 }
 
 // Use records that an open connection depends on a client's certificate, until release is called. s and h may be nil.

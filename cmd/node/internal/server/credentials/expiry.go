@@ -71,6 +71,16 @@ func (k *Keeper) clientExpiries() (all expiries) {
 	return all
 }
 
+// intermediateExpiries lists the intermediate CAs that expire before the certificates of this node's open connections.
+func (k *Keeper) intermediateExpiries() (all expiries) {
+	for _, h := range append(k.Node.InUse(), k.Ice.InUse()...) {
+		if !h.Intermediate.Ends.IsZero() {
+			all = append(all, expiry{h.Principal, h.Intermediate})
+		}
+	}
+	return all
+}
+
 // subscriptionExpiries lists the last certificate of each subscription.
 func (k *Keeper) subscriptionExpiries() (all expiries) {
 	for owner, owned := range findCertified(k.Cluster.View().Graph).byOwner {
@@ -94,12 +104,14 @@ func (k *Keeper) tokenExpiries() (all expiries) {
 
 // Ends returns when the first connection and the first subscription lose their certificates. A time is zero if there is none.
 func (k *Keeper) Ends() (client, subscription time.Time) {
-	return k.clientExpiries().first(), k.subscriptionExpiries().first()
+	clients := append(k.clientExpiries(), k.intermediateExpiries()...)
+	return clients.first(), k.subscriptionExpiries().first()
 }
 
 // EndsIfDue is like Ends, but considers only the credentials that need a renewal.
 func (k *Keeper) EndsIfDue() (client, subscription, token time.Time) {
-	return k.clientExpiries().due().first(), k.subscriptionExpiries().due().first(), k.tokenExpiries().due().first()
+	clients := append(k.clientExpiries(), k.intermediateExpiries()...)
+	return clients.due().first(), k.subscriptionExpiries().due().first(), k.tokenExpiries().due().first()
 }
 
 // Warnings names the credentials that need a renewal.
@@ -110,6 +122,8 @@ func (k *Keeper) Warnings() []string {
 	return slices.Concat(
 		subscriptions.warnings(certificate, "renew it, or its Ice subscriptions end and lose their backlogs", more),
 		clients.warnings(certificate, "its client must connect again with a renewed one", more),
+		k.intermediateExpiries().due().warnings("an intermediate CA of %s", "its client must connect again with a renewed chain",
+			"the intermediate CAs of more clients expire soon (%d)"),
 		k.tokenExpiries().due().warnings("the token %s", "give its clients another, and remove it",
 			"more tokens expire soon (%d); floe token list shows them"))
 }

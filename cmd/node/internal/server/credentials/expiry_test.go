@@ -1,6 +1,8 @@
 package credentials
 
 import (
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -77,4 +79,42 @@ func TestLongLivedCertificateGetsAWarningOnly14DaysAhead(t *testing.T) {
 	if got := all.due(); !slices.Equal(got, all[1:]) {
 		t.Errorf("got %v", got)
 	}
+}
+
+func TestClientGetsAWarningIfAnIntermediateThatItNeedsExpiresFirst(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var k *Keeper
+		startSite(t, func(_ *node, keeper *Keeper) { k = keeper })
+		const day = 24 * time.Hour
+		endsIn := func(left time.Duration) *x509.Certificate {
+			return &x509.Certificate{Subject: pkix.Name{CommonName: "app"}, NotBefore: time.Now().Add(-100 * day), NotAfter: time.Now().Add(left)}
+		}
+		leaf, ending, renewed, root := endsIn(90*day), endsIn(day), endsIn(50*day), endsIn(900*day)
+		type chains = [][]*x509.Certificate
+		for name, test := range map[string]struct {
+			chains chains
+			want   []string
+		}{
+			"issuer ends first":     {chains{{leaf, ending, root}}, []string{"an intermediate CA of cert:app is valid until"}},
+			"its issuer ends first": {chains{{leaf, renewed, ending, root}}, []string{"an intermediate CA of cert:app"}},
+			"leaf ends first":       {chains{{ending, endsIn(2 * day), root}}, []string{"the certificate of cert:app"}},
+			"long-lived issuer":     {chains: chains{{leaf, renewed, root}}},
+			"no intermediate":       {chains: chains{{leaf, root}}},
+			"beside its renewal":    {chains: chains{{leaf, ending, root}, {leaf, renewed, root}}},
+		} {
+			presented := test.chains[0][0]
+			h := certs.HolderOf(presented, test.chains)
+			if h.Ends != presented.NotAfter.Unix() {
+				t.Errorf("%s: the credential does not end with its certificate", name)
+			}
+			disconnect := k.Ice.Use(&h)
+			if got := k.Warnings(); !slices.EqualFunc(got, test.want, strings.Contains) {
+				t.Errorf("%s: warnings = %q, want %q", name, got, test.want)
+			}
+			if due, _, _ := k.EndsIfDue(); (due.Unix() == ending.NotAfter.Unix()) != (test.want != nil) {
+				t.Errorf("%s: a renewal is due by %v", name, due)
+			}
+			disconnect()
+		}
+	})
 }
