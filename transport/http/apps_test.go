@@ -133,3 +133,19 @@ func TestForgetRemovesOnlyTheNamedItemOfTheInventory(t *testing.T) {
 		}
 	}
 }
+
+func TestTraceNamesAWithdrawnXAppOnlyForItsOwnRoutes(t *testing.T) {
+	w := newFixture(t)
+	w.upgrade()
+	w.group.Must(fsm.ChangeFacts{Changes: []derive.Change{
+		{Kind: derive.Subscribe, SubID: 1, Endpoint: "a:1"},
+		{Kind: derive.Subscribe, SubID: 2, Endpoint: "b:1"},
+		{Kind: derive.SetUnreachable, Endpoints: []string{"a:1"}},
+	}})
+	for subID, want := range map[string]bool{"1": true, "2": false, "3": false} {
+		status, body, _ := w.Do(t, "GET", "/v1/trace/message?mtype=12050&subid="+subID, nil)
+		if status != 200 || strings.Contains(body, "a:1: withdrawn") != want {
+			t.Errorf("subscription %s: %d %s", subID, status, body)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/routing/derive"
 	"floe/transport/http/api"
 )
 
@@ -22,8 +23,28 @@ type Endpoints interface {
 func (s *traceService) traceMessage(v *fsm.View, q query) (api.RouteFound, error) {
 	req := routeQuery(q)
 	found := findSent(v, req)
+	found.Why = append(found.Why, explainWithdrawn(v, req)...)
 	found.Why = append(found.Why, s.explainPath(v, req, &found)...)
 	return found, nil
+}
+
+// explainWithdrawn names the applications that a derived route would send the message to, if probes reached them.
+func explainWithdrawn(v *fsm.View, req routing.Query) (why []string) {
+	unreachable := v.Routes.Facts.Unreachable()
+	if len(unreachable) == 0 {
+		return nil
+	}
+	healthy, err := v.Routes.Facts.Apply(derive.Change{Kind: derive.SetUnreachable})
+	if err != nil {
+		return nil
+	}
+	served := slices.Concat(v.Routes.State().Explain(req).Groups...)
+	for _, endpoint := range slices.Concat(healthy.State().Explain(req).Groups...) {
+		if slices.Contains(unreachable, endpoint) && !slices.Contains(served, endpoint) {
+			why = append(why, endpoint+": withdrawn from its derived route, health probes failed")
+		}
+	}
+	return why
 }
 
 // find looks up a message in the route table.

@@ -69,6 +69,8 @@ type Service struct {
 	// leftover line in a file of a later version.
 	Freeze     *Entry
 	FreezeHome string
+	// FreezeLeftover is that leftover line, or nil.
+	FreezeLeftover *Entry
 	// Flags are values for the flags of "floe start". If a flag is repeated, the first value wins.
 	Flags []Flag
 	// Manager and Publish are the two object adapters.

@@ -82,6 +82,7 @@ func (s *scope) planFreeze(out *Service) {
 	if entryVersion.MatchString(s.from.Value) && !freezeEntryPoint.MatchString(s.from.Value) && out.Freeze != nil {
 		out.Freeze.Verdict = Irrelevant
 		out.Freeze.Mark(Irrelevant, "IceStorm ignores it since Ice 3.7; floe only keeps using a state that is already there")
+		out.FreezeLeftover = out.Freeze
 		out.Freeze = nil
 	}
 }

@@ -36,7 +36,7 @@ var table = []struct {
 		{Honoured, "SERVICE.Send.{QueueSizeMax,QueueSizeMaxPolicy}", "sets --queue-events and --queue-policy", nil},
 		{Honoured, "SERVICE.Transient", "state is kept in a temporary directory, unless the data directory already has some", nil},
 		{Honoured, "SERVICE.LMDB.Path", "the database to import; in place of icebox, floe keeps its data in a subdirectory", nil},
-		{Unsupported, "Freeze.DbEnv.*.DbHome", "floe cannot import a database of Ice 3.6; without LMDB.Path, it keeps its data in a subdirectory; irrelevant if the entry point names 3.7 or later", nil},
+		{Unsupported, "Freeze.DbEnv.*.DbHome", "floe cannot import a database of Ice 3.6; without LMDB.Path, it keeps its data in a subdirectory; irrelevant if the entry point names 3.7 or later, unless floe's state is already there", nil},
 		{Honoured, "SERVICE.{NodeId,Nodes.*}", "the replicas form one cluster; in place of icebox, the peer port admits only their hosts and those of members", nil},
 		{Honoured, "SERVICE.Node.Endpoints", "sets --peer, which uses the port for both TCP and UDP", nil},
 		{Honoured, "SERVICE.Replicated{TopicManager,Publish}Endpoints", "the endpoints in direct proxies; by default those of up to five voters", nil},

@@ -62,6 +62,11 @@ func (l *Launch) planData() {
 	if s.Replica != nil || l.InPlace {
 		l.setDefault("data", dir)
 	}
+	inFreezeHome := s.FreezeHome != "" && l.text("data") == filepath.Join(s.FreezeHome, name)
+	if line := s.FreezeLeftover; line != nil && inFreezeHome && holdsState(l.text("data")) {
+		line.Verdict = iceconfig.Honoured // Mark never lowers a verdict
+		line.Mark(iceconfig.Honoured, "in use, because floe's state is in %s; keep this line", l.text("data"))
+	}
 	if holdsState(l.text("data")) {
 		s.Transient.Mark(iceconfig.Unsupported, "%s already holds persistent state, which is served and kept",
 			l.text("data"))

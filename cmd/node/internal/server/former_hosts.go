@@ -47,5 +47,6 @@ func (formerHostError) ErrorCode() string { return cluster.CodeNotMember }
 
 func (e formerHostError) Error() string {
 	return fmt.Sprintf("host %s is no longer in the list of replicas; to use it again, list it on the other replicas "+
-		"and restart them", e.host)
+		"and restart them; if another host has taken its NodeId, deliver the events that are queued here by swapping "+
+		"the two data directories (see Replicas in docs/migrate/icestorm.md)", e.host)
 }

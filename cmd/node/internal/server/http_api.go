@@ -161,7 +161,8 @@ func (f nodesAPI) Drain(ctx context.Context, undo bool, from string) error {
 		return &api.Error{Kind: api.Timeout, Message: "drained except for " + api.Plural(left, "slow NATS client")}
 	}
 	if left := f.hub.Drain(ctx); left > 0 {
-		text := fmt.Sprintf("drained except for %d events of unreachable subscribers", left)
+		text := fmt.Sprintf("drained except for %s that subscribers or links have yet to take; see floe clients --sort backlog",
+			api.Plural(left, "event"))
 		return &api.Error{Kind: api.Timeout, Message: text}
 	}
 	if left := f.relay.Drain(ctx); left > 0 {

@@ -42,10 +42,14 @@ func (n *Node) setAsideWarnings() (warnings []string) {
 		if namedByHub || dir == n.spoolWithLostEvents() {
 			continue
 		}
-		if _, err := os.Stat(dir); err == nil {
-			warnings = append(warnings, fmt.Sprintf(
-				"files are set aside in %s; floe salvage looks for durable events there; delete the directory once you no longer need it", dir))
+		if _, err := os.Stat(dir); err != nil {
+			continue
 		}
+		events := "floe salvage looks for durable events there"
+		if _, err := os.Stat(filepath.Join(dir, datadir.Spool)); os.IsNotExist(err) && found[dir] == datadir.BeforeJoin {
+			events = "they include no events, which this node keeps in " + n.spool
+		}
+		warnings = append(warnings, fmt.Sprintf("files are set aside in %s; %s; delete the set-aside directory once you no longer need it", dir, events))
 	}
 	return warnings
 }

@@ -67,3 +67,18 @@ func TestSpoolFromBeforeAJoinIsAProblemOnlyIfEventsWereDiscarded(t *testing.T) {
 	n.spoolBeforeJoin.Store(&spoolBeforeJoin{dir: dir, discarded: 1}) // differs from the hub's count
 	wantListed(t, n, dir, 1, 0)
 }
+
+func TestStateFromBeforeAJoinIsOfferedForSalvageOnlyWithASpool(t *testing.T) {
+	n := openIn(t, t.TempDir(), "")
+	defer n.Close()
+	for _, step := range []struct{ file, want string }{
+		{"raft.db", "no events, which this node keeps in " + n.spool},
+		{"spool/manifest", "floe salvage"},
+	} {
+		createFiles(t, n.options.DataDir, "backup-before-join-1/"+step.file)
+		n.findSetAside()
+		if got := n.setAsideWarnings(); len(got) != 1 || !strings.Contains(got[0], step.want) {
+			t.Errorf("with %s: got %q, want %q", step.file, got, step.want)
+		}
+	}
+}

@@ -176,6 +176,18 @@ func TestDatabaseOfIce36IsReported(t *testing.T) {
 	}
 }
 
+func TestLeftoverDbHomeIsInUseOnlyWhileItHoldsTheState(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const lines = "IceBox.Service.IceStorm=IceStormService,37:createIceStorm\nFreeze.DbEnv.IceStorm.DbHome="
+	for file, want := range map[string]string{"other": "DbHome: irrelevant", "floe/identity.json": "DbHome: honoured: in use"} {
+		home := clitest.WriteTree(t, map[string]string{file: "{}"})
+		code, out, errs := clitest.RunCancelled(t, nil, "config", "check", clitest.WriteTemp(t, "config", twoAdapters+lines+home))
+		if code != 0 || !strings.Contains(out, want) {
+			t.Errorf("with %s: exit %d: %s%s, want %q", file, code, out, errs, want)
+		}
+	}
+}
+
 func TestConfigCheckFindsMistakes(t *testing.T) {
 	corrupt := clitest.WriteTemp(t, "data.mdb", "not a database")
 	for line, want := range map[string]string{
