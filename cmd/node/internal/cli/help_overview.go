@@ -52,7 +52,7 @@ Usage:
 
 Main flags (a listener is HOST:PORT, :PORT or off):
 %s
-Other flags, which floe reference explains:
+Other flags, which floe reference start explains:
 %s
 Example:
 %s

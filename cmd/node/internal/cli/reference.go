@@ -90,8 +90,13 @@ func referenceFlags(flags *pflag.FlagSet) {
 }
 
 func runReference(_ context.Context, s *command.Session, c *command.Call) error {
-	if dir := c.Text("man"); dir != "" {
+	switch dir := c.Text("man"); {
+	case dir != "" && len(c.Args) > 0:
+		return command.Usagef("--man writes the pages of all commands, and takes no COMMAND")
+	case dir != "":
 		return writeManPages(dir)
+	case len(c.Args) > 0:
+		return writeReferenceOf(s.Out, c.Args)
 	}
 	return writeReference(s.Out)
 }
@@ -135,18 +140,44 @@ func writeReference(to io.Writer) error {
 	fmt.Fprintf(&b, referenceHead, prose(rootSummary+"\n\n"+rootHelp),
 		"[`floe admin`](#floe-admin)", strings.Join(inShell, ", "), shared.String(), common.String())
 	for _, m := range manuals() {
-		fmt.Fprintf(&b, "## %s\n\n%s\n\n```text\n%s\n```\n\n", m.path, prose(m.long), m.usageWithSwitches())
-		if about := m.about(); about != "" {
-			fmt.Fprintf(&b, "%s\n\n", about)
-		}
-		if m.runBy != "" {
-			fmt.Fprintf(&b, "<!-- run by %s -->\n", m.runBy)
-		}
-		fmt.Fprintf(&b, "```sh\n%s\n```\n\n", m.example)
-		m.writeOwnFlags(&b)
+		m.markdown(&b)
 	}
 	_, err := io.WriteString(to, strings.TrimRight(b.String(), "\n")+"\n")
 	return err
+}
+
+// writeReferenceOf writes the sections of one command and of its subcommands.
+func writeReferenceOf(to io.Writer, words []string) error {
+	path := ""
+	for _, word := range words {
+		parent := path
+		path = strings.TrimSpace(parent + " " + word)
+		if !slices.ContainsFunc(Commands(), func(c *command.Spec) bool { return c.Path() == path }) {
+			return command.Usagef("unknown command %q%s", path, commandHint(Commands(), parent, word))
+		}
+	}
+	var b strings.Builder
+	for _, m := range manuals() {
+		if strings.HasPrefix(m.path+" ", "floe "+path+" ") {
+			m.runBy = "" // only the tests of the complete page read it
+			m.markdown(&b)
+		}
+	}
+	_, err := io.WriteString(to, strings.TrimRight(b.String(), "\n")+"\n")
+	return err
+}
+
+// markdown writes the command's section of the reference.
+func (m *manual) markdown(b *strings.Builder) {
+	fmt.Fprintf(b, "## %s\n\n%s\n\n```text\n%s\n```\n\n", m.path, prose(m.long), m.usageWithSwitches())
+	if about := m.about(); about != "" {
+		fmt.Fprintf(b, "%s\n\n", about)
+	}
+	if m.runBy != "" {
+		fmt.Fprintf(b, "<!-- run by %s -->\n", m.runBy)
+	}
+	fmt.Fprintf(b, "```sh\n%s\n```\n\n", m.example)
+	m.writeOwnFlags(b)
 }
 
 // usageWithSwitches returns the usage line, followed by the common switches that the command has.

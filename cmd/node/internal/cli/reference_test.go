@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/cli/clitest"
 )
 
 var update = flag.Bool("update", false, "regenerate docs/reference/commands.md")
@@ -134,6 +136,25 @@ func TestEscapeProtectsRoffSyntax(t *testing.T) {
 	} {
 		if got := escape(text); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestReferenceOfACommandHasOnlyItsSections(t *testing.T) {
+	for _, test := range []struct {
+		args, want     string
+		code, sections int
+	}{
+		{args: "start", want: "* `--stop-wait", sections: 1},
+		{args: "link", want: "## floe link\n", sections: 1},
+		{args: "backup", want: "## floe backup inspect\n", sections: 2},
+		{args: "routes load", want: "## floe routes load\n", sections: 1},
+		{args: "routes list", want: "did you mean routes show?", code: 2},
+		{args: "start --man pages", want: "takes no COMMAND", code: 2},
+	} {
+		code, out, errs := clitest.RunPatiently(t, nil, strings.Fields("reference "+test.args)...)
+		if code != test.code || strings.Count(out, "## floe ") != test.sections || !strings.Contains(out+errs, test.want) {
+			t.Errorf("%+v: exit %d: %s%s", test, code, out, errs)
 		}
 	}
 }

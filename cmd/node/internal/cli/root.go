@@ -136,7 +136,7 @@ func protectNegativeNumbers(root *cobra.Command, args []string) []string {
 	if err != nil || cmd == root {
 		return args
 	}
-	path := args[:len(args)-len(rest)]
+	path := strings.Fields(cmd.CommandPath())[1:]
 	flags, names, moved := splitArgs(cmd, rest)
 	if !moved {
 		return args
@@ -166,8 +166,11 @@ func splitArgs(cmd *cobra.Command, args []string) (flags, names []string, moved 
 	return flags, names, moved
 }
 
+// isNegative reports whether a begins like a negative number, such as -18.5 or -.5. No flag does.
 func isNegative(a string) bool {
-	return len(a) > 1 && a[0] == '-' && strings.Trim(a[1:], "0123456789") == ""
+	number, negative := strings.CutPrefix(a, "-")
+	number = strings.TrimPrefix(number, ".")
+	return negative && number != "" && '0' <= number[0] && number[0] <= '9'
 }
 
 // takesNext reports whether the flag a consumes the next argument as its value.

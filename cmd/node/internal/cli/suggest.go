@@ -18,7 +18,11 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	parent := strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()))
-	return command.Usagef("unknown command %q for %q%s", args[0], cmd.CommandPath(), commandHint(Commands(), parent, args[0]))
+	hint := commandHint(Commands(), parent, args[0])
+	if parent == "" && hasWord("stop shutdown", args[0]) {
+		hint = "; stop a node with Ctrl-C, SIGTERM or its service manager"
+	}
+	return command.Usagef("unknown command %q for %q%s", args[0], cmd.CommandPath(), hint)
 }
 
 // commandHint suggests those of commands that the unknown subcommand word of parent may stand for: by its meaning, or

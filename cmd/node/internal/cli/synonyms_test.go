@@ -28,6 +28,9 @@ func TestSynonymsGetSuggestions(t *testing.T) {
 		"backup verify f":      "backup inspect",
 		"config validate f":    "config check",
 		"topics --endpoints h": "--addr",
+		"status -json":         "--json",
+		"status -addr h":       "--addr",
+		"status -addr=h":       "--addr",
 		"start --data-dir d":   "--data",
 	} {
 		code, _, errs := clitest.RunCancelled(t, nil, strings.Fields(line)...)
@@ -41,5 +44,12 @@ func TestShellSuggestsOnlyItsOwnCommands(t *testing.T) {
 	_, _, errs := clitest.RunPatiently(t, nil, "admin", "-e", "delete A; serve")
 	if !strings.Contains(errs, "`delete'; did you mean destroy?") || strings.Contains(errs, "start") {
 		t.Errorf("stderr = %q, want a suggestion of destroy, and none of start", errs)
+	}
+}
+
+func TestStopIsExplainedAndNotTakenForTop(t *testing.T) {
+	code, _, errs := clitest.RunCancelled(t, nil, "stop")
+	if code != 2 || !strings.Contains(errs, "SIGTERM") || strings.Contains(errs, "did you mean") {
+		t.Errorf("exit code %d, stderr %q", code, errs)
 	}
 }

@@ -75,12 +75,13 @@ func binaryCommands() []*command.Spec {
 a shell. The bash script needs the package bash-completion.`,
 			Example: "source <(floe completion bash)",
 			Run:     runCompletion},
-		{Name: "reference", Local: true,
+		{Name: "reference", Args: "[COMMAND...]", Max: -1, Local: true,
 			Short: "print the reference of all commands, as Markdown or manual pages",
 			Long: `Print the reference of all commands and their flags, as in docs/reference/commands.md.
+With COMMAND, print only the part on that command and its subcommands.
 With --man, write manual pages instead: floe.1, and one for each command.`,
 			Flags:   referenceFlags,
-			Example: "floe reference > commands.md\nfloe reference --man man1",
+			Example: "floe reference start\nfloe reference > commands.md\nfloe reference --man man1",
 			Run:     runReference},
 	}
 }

@@ -57,6 +57,19 @@ func (s *Session) ReadFile(path string, limit int64) (string, error) {
 	return textfile.Normalize(text.String()), err
 }
 
+// tokenFileLimit is far more than a token needs. It ends the read of a device such as /dev/zero.
+const tokenFileLimit = 1 << 20
+
+// readAtMost returns the first bytes of a file, up to limit.
+func readAtMost(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, limit))
+}
+
 // ErrShellInput is the error for the argument "-" (stdin) inside the shell.
 var ErrShellInput = Usagef("- is not available in the shell: stdin holds the commands")
 

@@ -141,11 +141,11 @@ func accessToken(flags *pflag.FlagSet, std Process) (string, error) {
 
 // TokenIn reads a token from file. flag is used in error messages.
 func TokenIn(flag, file string) (string, error) {
-	b, err := textfile.Read(file)
+	b, err := readAtMost(file, tokenFileLimit)
 	if err != nil {
 		return "", Failure(fmt.Errorf("--%s: %w", flag, err))
 	}
-	text := strings.TrimSpace(string(b))
+	text := strings.TrimSpace(textfile.Normalize(string(b)))
 	if text == "" || strings.ContainsAny(text, " \t\r\n") || len(text) > 1024 {
 		return "", Failure(fmt.Errorf("--%s %s: expected one line with a token", flag, file))
 	}

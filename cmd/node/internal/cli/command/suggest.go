@@ -28,7 +28,13 @@ func Suggestion(near []string) string {
 // FlagError converts a flag parsing error to a usage error, and suggests similar flags for an unknown one.
 func FlagError(flags *pflag.FlagSet, err error) error {
 	var unknown *pflag.NotExistError
-	if !errors.As(err, &unknown) || len(unknown.GetSpecifiedName()) < 2 {
+	if !errors.As(err, &unknown) {
+		return Usagef("%v", err)
+	}
+	if name, _, _ := strings.Cut(unknown.GetSpecifiedShortnames(), "="); flags.Lookup(name) != nil {
+		return Usagef("%v%s", err, Suggestion([]string{"--" + name}))
+	}
+	if len(unknown.GetSpecifiedName()) < 2 {
 		return Usagef("%v", err)
 	}
 	var names []string

@@ -28,3 +28,20 @@ func TestPubWarnsOfAPipeThatItDoesNotRead(t *testing.T) {
 		}
 	}
 }
+
+func TestPubWarnsOfAFileThatItDoesNotRead(t *testing.T) {
+	_, address := clitest.StartNode(t)
+	clitest.MustRun(t, address, "create", "a")
+	for path, want := range map[string]bool{clitest.WriteTemp(t, "data", "x"): true, clitest.WriteTemp(t, "empty", ""): false, os.DevNull: false} {
+		file, err := os.Open(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var errs syncbuf.Buffer
+		code := clitest.Run(t.Context(), []string{"pub", "a", "--addr", address}, command.Process{In: file, Out: io.Discard, Err: &errs, Env: clitest.PatientEnv})
+		file.Close()
+		if code != 0 || strings.Contains(errs.String(), "DATA is missing") != want {
+			t.Errorf("%s: exit %d: %s", path, code, errs.String())
+		}
+	}
+}

@@ -2,6 +2,8 @@ package event
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"math"
 	"os"
@@ -136,7 +138,7 @@ func runPub(ctx context.Context, s *command.Session, c *command.Call) error {
 		if p.Data, err = s.ReadPayload(c.Args[1]); err != nil {
 			return err
 		}
-	} else if !s.Shell && isPipe(s.In) { // reading it would take the input of a shell loop
+	} else if !s.Shell && mayHoldData(s.In) { // reading it would take the input of a shell loop
 		console.Fprintf(s.Err, "warning: the event is empty, because DATA is missing; give - to read stdin, or '' for no data\n")
 	}
 	if definitions != nil {
@@ -144,16 +146,29 @@ func runPub(ctx context.Context, s *command.Session, c *command.Call) error {
 			return err
 		}
 	}
-	return s.Client.Publish(ctx, p)
+	return suggestCreate(s.Client.Publish(ctx, p))
 }
 
-func isPipe(in io.Reader) bool {
+// suggestCreate adds the remedy to the error for a missing topic, unless the node has suggested a similar name.
+func suggestCreate(err error) error {
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Kind == api.NoSuchTopic && !strings.HasSuffix(e.Message, "?") {
+		return fmt.Errorf("%w; create it with floe create", err)
+	}
+	return err
+}
+
+// mayHoldData reports whether in is a pipe, or a file that is not empty.
+func mayHoldData(in io.Reader) bool {
 	f, ok := in.(*os.File)
 	if !ok {
 		return false
 	}
 	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeNamedPipe != 0
+	if err != nil {
+		return false
+	}
+	filled := info.Mode().IsRegular() && info.Size() > 0
+	return filled || info.Mode()&os.ModeNamedPipe != 0
 }
 
 // targetOf returns an event for the topic or subject that the first argument names.

@@ -38,9 +38,6 @@ func runStandby(ctx context.Context, s *command.Session, c *command.Call) (err e
 	if err != nil {
 		return err
 	}
-	if len(c.Args) > 0 && !mode.On {
-		defer console.Fprintf(s.Err, "note: a restored copy now also delivers the events that it has held back for Ice subscribers and links\n")
-	}
 	return s.Print(mode, func() {
 		if mode.On {
 			s.Linef("standby is on: floe sends no route tables")
