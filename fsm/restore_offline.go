@@ -42,18 +42,24 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 	return &d.View, nil
 }
 
+// backupNameFormat is the format of [View.FromBackup], which snapshots store.
+const backupNameFormat = "index %d of cluster %s"
+
 // backupName returns the FromBackup of a state that is restored from the backup v.
 func (v *View) backupName() string {
-	return fmt.Sprintf("index %d of cluster %s", v.Index, v.ClusterID)
+	return fmt.Sprintf(backupNameFormat, v.Index, v.ClusterID)
 }
 
-// continuesBackup reports whether v knows the subscribers at least as well as the backup does: it belongs to the same
-// cluster and is not older, or was restored from that backup and has never run.
+// continuesBackup reports whether v knows the subscribers at least as well as the backup does: v, or the backup that v
+// was restored from, belongs to the same cluster and is not older.
 func (v *View) continuesBackup(backup *View) bool {
-	if neverStarted := v.ClusterID == ""; neverStarted {
-		return v.FromBackup == backup.backupName()
+	if v.ClusterID == backup.ClusterID {
+		return v.Index+v.Shift >= backup.Index+backup.Shift
 	}
-	return v.ClusterID == backup.ClusterID && v.Index+v.Shift >= backup.Index+backup.Shift
+	var index uint64
+	var clusterID string
+	_, err := fmt.Sscanf(v.FromBackup, backupNameFormat, &index, &clusterID)
+	return err == nil && clusterID == backup.ClusterID && index >= backup.Index
 }
 
 // Bootstrapped returns the snapshot with which a node bootstraps a cluster from v, a result of [View.Restored]. It takes

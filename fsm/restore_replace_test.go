@@ -194,3 +194,35 @@ func TestRestoreIntoAStoppedNodeKeepsASubscriberThatIsNewerThanTheBackup(t *test
 		}
 	}
 }
+
+func TestSecondRestoreKeepsASubscriberUnlessItsBackupIsNewerOrForeign(t *testing.T) {
+	n := nodeAt(fsm.Version8)
+	n.must(t, fsm.CreateTopic{Name: "a"})
+	subscribedAt := func(proxy string) *fsm.View {
+		s := topics.Subscription{Identity: topics.Identity{Name: "billing"}, Proxy: []byte(proxy)}
+		n.must(t, fsm.Subscribe{Topic: "a", Subscription: s})
+		v := n.View()
+		n.must(t, fsm.Unsubscribe{Topic: "a", Identity: s.Identity})
+		return v
+	}
+	monday, tuesday := subscribedAt("monday"), subscribedAt("tuesday")
+	running, friday := subscribedAt("running"), subscribedAt("friday")
+	foreign := *monday
+	foreign.ClusterID = "another"
+	first, err := tuesday.Restored(running, fsm.CommitRestore{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, clusterID := range []string{"", "started"} {
+		first.ClusterID = clusterID
+		for backup, want := range map[*fsm.View]string{monday: "running", tuesday: "running", friday: "friday", &foreign: "monday"} {
+			second, err := backup.Restored(first, fsm.CommitRestore{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := second.Graph.Topic("a").Subscriptions[0].Proxy; string(got) != want {
+				t.Errorf("index %d of %s over cluster %q: proxy %s, want %s", backup.Index, backup.ClusterID, clusterID, got, want)
+			}
+		}
+	}
+}
