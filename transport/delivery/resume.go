@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 
 	"floe/fsm"
@@ -69,17 +70,23 @@ func (r *Receiver) savedOwner() json.RawMessage {
 	return text
 }
 
+// recipient parses the label. A label does not escape slashes, so the first one is taken to end the category.
+func (o *savedOwner) recipient() (topic string, to Recipient) {
+	topic, label, _ := strings.Cut(string(o.Label), "\x00")
+	to = Recipient{Identity: topics.Identity{Name: label}, Link: o.Link}
+	if category, name, found := strings.Cut(label, "/"); found && category != "" {
+		to.Identity = topics.Identity{Category: category, Name: name}
+	}
+	return topic, to
+}
+
 // describe returns the receiver as operators see it.
 func (o *savedOwner) describe() *Owner {
-	topic, name, _ := bytes.Cut(o.Label, []byte{0})
-	if !o.Link {
-		return &Owner{Kind: "subscriber", Topic: string(topic), Name: string(name)}
+	topic, to := o.recipient()
+	if to.Link {
+		return &Owner{Kind: "link", Topic: topic, Name: linkName(to.Identity)}
 	}
-	id := topics.Identity{Name: string(name)}
-	if category, rest, found := bytes.Cut(name, []byte("/")); found {
-		id = topics.Identity{Category: string(category), Name: string(rest)}
-	}
-	return &Owner{Kind: "link", Topic: string(topic), Name: linkName(id)}
+	return &Owner{Kind: "subscriber", Topic: topic, Name: labelOf(to.Identity)}
 }
 
 // savedBacklog is a backlog of the previous process whose receiver is not open.

@@ -241,3 +241,34 @@ func TestFailedCommandsFollowGrants(t *testing.T) {
 	n.Must("failed", "replay", writer)
 	s.await(t, 1)
 }
+
+func TestSalvagedEventsReachOnlyTheSubscriberThatLacksThem(t *testing.T) {
+	n := floetest.StartNode(t, "n1")
+	n.Must("create", "A")
+	n.Must("policy", "set", "A", "--durable", "--retry", "1h")
+	billing, audit := recordIDs(t, n, "billing"), recordIDs(t, n, "shop/audit")
+	backup := filepath.Join(t.TempDir(), "backup")
+	n.Must("backup", backup)
+	publishNumbered(t, n, 0, 100)
+	audit.await(t, 100)
+	audit.throws.Store(true)
+	publishNumbered(t, n, 100, 110)
+	billing.await(t, 110)
+	n.Stop()
+	audit.throws.Store(false)
+	wantExit(t, floetest.Floe(t, "restore", backup, "--yes", "--data", n.Dir), 0)
+	n.Start()
+	n.WaitReady()
+
+	aside := firstMatch(t, filepath.Join(n.Dir, "backup-before-restore-*"))
+	wantExit(t, floetest.Floe(t, "salvage", aside), 0)
+	recordings, err := filepath.Glob(filepath.Join(aside, "receivers", "*.jsonl"))
+	noError(t, err)
+	for _, file := range recordings {
+		n.Must("pub", "--replay", file, "--speed", "max")
+	}
+	n.Must("pub", "A", "last")
+	if got, want := audit.await(t, 111), billing.await(t, 111); len(got) != 111 || !slices.Equal(got, want) {
+		t.Errorf("audit has the ids %q, and billing %q", got, want)
+	}
+}

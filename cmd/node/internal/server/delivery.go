@@ -54,7 +54,7 @@ func (n *Node) makeDelivery() error {
 		Log:      n.log.Named("delivery"),
 		Presence: n.presence, Ping: n.sender.Ping,
 		Record:    func(topic string, at time.Time, e proto.Event) []byte { return RecordingLine(&topic, at, e) },
-		RecordFor: failedLine,
+		RecordFor: FailedLine,
 		Budget:    n.budget,
 		Queue:     queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
 		Interval:  o.DiscardInterval, ResumeGrace: o.SendTimeout,

@@ -16,8 +16,8 @@ func RecordingLine(topic *string, at time.Time, e proto.Event) []byte {
 	return recordingLine(addressee{Topic: topic}, at, e)
 }
 
-// failedLine returns a line that floe pub --replay delivers to one recipient.
-func failedLine(topic string, to delivery.Recipient, at time.Time, e proto.Event) []byte {
+// FailedLine returns a line that floe pub --replay delivers to one recipient.
+func FailedLine(topic string, to delivery.Recipient, at time.Time, e proto.Event) []byte {
 	name := identityInJSON(proto.Identity(to.Identity))
 	if to.Link {
 		return recordingLine(addressee{Topic: &topic, Link: &name}, at, e)

@@ -121,6 +121,29 @@ func TestSalvageFindsTheSpoolInTheDirectoryThatTheStatusNames(t *testing.T) {
 	}
 }
 
+func TestSalvageAddressesEachBacklogIfTheManifestIsReadable(t *testing.T) {
+	data, _ := stoppedNode(t)
+	damaged := t.TempDir()
+	if err := os.CopyFS(damaged, os.DirFS(filepath.Join(data, "spool"))); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(damaged, "manifest"), []byte("damaged"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for dir, want := range map[string]string{data: `1 event for subscriber "billing" of topic "orders"`, damaged: "--speed max TOPIC"} {
+		code, out, errs := clitest.RunPatiently(t, nil, "salvage", dir)
+		if code != 0 || !strings.Contains(out, want) {
+			t.Errorf("exit %d, want 0 and %q: %s%s", code, want, out, errs)
+		}
+	}
+	line := filesIn(t, data)[filepath.Join(data, "receivers", "1.jsonl")]
+	for _, want := range []string{`"topic":"orders"`, `"subscriber":"billing"`, `"floe.id"`} {
+		if !strings.Contains(line, want) {
+			t.Errorf("no %s in %s", want, line)
+		}
+	}
+}
+
 func TestSalvageNamesTheEventsThatItDoesNotRead(t *testing.T) {
 	for _, place := range []string{"failed", "set-aside-1", "spool/failed", "spool/before-join-1", "backup-before-restore-1"} {
 		dir := clitest.WriteTree(t, map[string]string{place + "/1.jsonl": "{}\n"})

@@ -23,15 +23,19 @@ import (
 func salvageCommand() *command.Spec {
 	return &command.Spec{Name: "salvage", Args: "DIR", Min: 1, Max: 1, Local: true,
 		Short: "recover durable events from spool files that were set aside",
-		Long: `Read the spool files in DIR without their manifest, and write the intact events of
-durable topics there as recordings. Each recording has the events of one topic or
-link. The files do not say which, so name the topic when you publish one with
-floe pub --replay. Subscribers may have received some of its events before.`,
+		Long: `Write the intact events of durable topics in DIR as recordings for floe pub --replay.
+
+If the spool's manifest is readable, DIR/receivers gets a recording for each backlog.
+Its events go only to the subscriber or link that lacks them, and keep their ids.
+
+DIR itself gets a recording of all stored events for each topic or link, including
+delivered ones. Use these if the manifest is damaged or a receiver is gone. They
+name no topic, and go to all subscribers of the topic that you give, with new ids.`,
 		Example: "floe salvage floe-data/spool/set-aside-20261130-114012.000",
 		Run:     runSalvage}
 }
 
-// salvagedLog is the recording of one log of a spool.
+// salvagedLog is the recording of one log or backlog of a spool.
 type salvagedLog struct {
 	id          uint64
 	file        *os.File
@@ -48,19 +52,21 @@ func createSalvagedLog(dir string, id uint64, first time.Time) (*salvagedLog, er
 	return &salvagedLog{id: id, file: file, out: bufio.NewWriter(file), first: first}, nil
 }
 
-func (l *salvagedLog) add(at time.Time, e proto.Event) error {
+func (l *salvagedLog) add(at time.Time, line []byte) error {
 	l.events++
 	l.last = at
-	_, err := l.out.Write(server.RecordingLine(nil, at, e))
+	_, err := l.out.Write(line)
 	return err
 }
+
+func (l *salvagedLog) close() error { return errors.Join(l.out.Flush(), l.file.Sync(), l.file.Close()) }
 
 // finish closes and describes the recording, if there is one.
 func (l *salvagedLog) finish(s *command.Session) error {
 	if l == nil {
 		return nil
 	}
-	if err := errors.Join(l.out.Flush(), l.file.Sync(), l.file.Close()); err != nil {
+	if err := l.close(); err != nil {
 		return err
 	}
 	s.Linef("%s: %s from %s to %s", l.file.Name(), api.Plural(l.events, "event"),
@@ -108,15 +114,58 @@ func runSalvage(ctx context.Context, s *command.Session, c *command.Call) error 
 				return err
 			}
 		}
-		return errors.Join(current.add(at, e), ctx.Err())
+		return errors.Join(current.add(at, server.RecordingLine(nil, at, e)), ctx.Err())
 	})
 	if err := errors.Join(err, current.finish(s)); err != nil {
 		return err
 	}
 	if current == nil {
 		s.Linef("%s has no durable events that this release can read", dir)
-	} else {
+		return nil
+	}
+	backlogs, err := delivery.SalvageBacklogs(spoolIn(dir))
+	if err != nil {
+		s.Warn("warning", fmt.Errorf("cannot tell which receivers lack these events: %w", err))
 		s.Linef("to deliver one: floe pub --replay FILE --speed max TOPIC")
+		return nil
+	}
+	if len(backlogs) == 0 {
+		s.Linef("no receiver was waiting for these events, so they need no replay")
+		return nil
+	}
+	s.Linef("the files above may include delivered events; these have only what each receiver lacks:")
+	for i, b := range backlogs {
+		if err := salvageBacklog(ctx, s, filepath.Join(dir, "receivers"), uint64(i+1), b); err != nil {
+			return err
+		}
+	}
+	s.Linef("to deliver each of these to its receiver: floe pub --replay FILE --speed max")
+	return nil
+}
+
+// salvageBacklog writes and describes a recording whose lines name their receiver.
+func salvageBacklog(ctx context.Context, s *command.Session, dir string, number uint64, b delivery.SalvagedBacklog) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	recording, err := createSalvagedLog(dir, number, time.Time{})
+	if err != nil {
+		return err
+	}
+	unreadable, err := b.Each(func(at time.Time, e proto.Event) error {
+		return errors.Join(recording.add(at, server.FailedLine(b.Topic, b.To, at, e)), ctx.Err())
+	})
+	if err := errors.Join(err, recording.close()); err != nil {
+		return err
+	}
+	kind := "subscriber"
+	if b.To.Link {
+		kind = "link"
+	}
+	receiver := fmt.Sprintf("%s %q of topic %q", kind, proto.Identity(b.To.Identity).String(), b.Topic)
+	s.Linef("  %s has %s for %s", recording.file.Name(), api.Plural(recording.events, "event"), receiver)
+	if unreadable > 0 {
+		s.Warn("warning", fmt.Errorf("left out %s for %s", api.Plural(unreadable, "damaged or missing event"), receiver))
 	}
 	return nil
 }
