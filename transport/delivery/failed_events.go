@@ -3,6 +3,8 @@ package delivery
 import (
 	"fmt"
 
+	"floe/topics"
+	"floe/transport/ice/proto"
 	"floe/transport/internal/failed"
 )
 
@@ -43,6 +45,23 @@ func (h *Hub) describeFailed(f failed.File) string {
 	if f.Kind().TooLarge {
 		cause, repair = "are too large for "+receiver, "raise the message size limit that they exceed, "
 	}
-	return fmt.Sprintf("events that %s are set aside in %s on node %s (%s); %sdeliver them with floe failed replay, "+
-		"or delete them with floe failed discard", cause, f.Path, h.config.Node, eventCount(f.Events), repair)
+	return fmt.Sprintf("events that %s are set aside in %s on node %s (%s)%s; %sdeliver them with floe failed replay, "+
+		"or delete them with floe failed discard", cause, f.Path, h.config.Node, eventCount(f.Events), describeAddressee(f.For), repair)
+}
+
+// describeAddressee returns a clause that names as much of a receiver as is known.
+func describeAddressee(a failed.Addressee) string {
+	switch {
+	case a.Subscriber != "":
+		return fmt.Sprintf("; they are for subscriber %q of topic %q", a.Subscriber, a.Topic)
+	case a.Link != "":
+		target := a.Link
+		if id, err := proto.ParseIdentity(a.Link); err == nil {
+			target = linkName(topics.Identity(id))
+		}
+		return fmt.Sprintf("; they are for the link from topic %q to %q", a.Topic, target)
+	case a.Topic != "":
+		return fmt.Sprintf("; they belong to topic %q", a.Topic)
+	}
+	return ""
 }

@@ -136,6 +136,9 @@ type Config struct {
 	// Redeliver gives an event that was set aside to one recipient; see [delivery.Topic.Redeliver]. If nil, such events
 	// are refused.
 	Redeliver func(context.Context, delivery.Recipient, api.Publish) error
+	// Absence returns the evidence that a subscriber is absent, or nil. Its failed events then stay in their file. If
+	// nil, no subscriber is absent.
+	Absence func(ctx context.Context, topic string, subscriber delivery.Recipient) error
 	// Failed is the result of [delivery.Hub.FailedDir]. If nil, this node serves no failed events.
 	Failed *failed.Dir
 	// Backlogs counts the events that a removal discards or moves. If nil, responses omit them.

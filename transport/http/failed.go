@@ -27,8 +27,19 @@ func newFailedService(c Config, r *replica, events *eventService) *failedService
 		}
 		return events.deliverToOne(ctx, event)
 	}
+	checkPresent := func(ctx context.Context, event api.Publish) error {
+		to, err := recipientOf(event)
+		if err != nil || c.Absence == nil {
+			return err
+		}
+		if cause := c.Absence(ctx, event.Topic, to); cause != nil {
+			return errorf(api.NoSubscriber, "the subscriber is absent (%v), so its events stay in their file", cause)
+		}
+		return nil
+	}
 	cluster := &setaside.Cluster{Peers: c.Peers, WireError: wireError, Local: setaside.Node{
-		Dir: cmp.Or(c.Failed, failed.In("")), View: func() *fsm.View { return r.View() }, Redeliver: redeliver}}
+		Dir: cmp.Or(c.Failed, failed.In("")), View: func() *fsm.View { return r.View() }, Redeliver: redeliver,
+		CheckPresent: checkPresent}}
 	if c.Failed != nil {
 		cluster.Local.ID = c.Nodes.ID()
 	}

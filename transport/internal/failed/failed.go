@@ -39,6 +39,8 @@ type Dir struct {
 type File struct {
 	Path   string
 	Events int
+	// For is from the first line.
+	For Addressee
 
 	id           string // see [Span]
 	taken        int64  // the bytes that were removed from its start under this id
@@ -46,6 +48,15 @@ type File struct {
 	size         int64
 	intact       int64 // the size without a line that a crash has torn
 	unterminated bool  // the last intact line has no newline
+}
+
+// Addressee has the fields of a line that name its receiver. Lines from before cluster version 8 have only a topic.
+type Addressee struct{ Topic, Subscriber, Link string }
+
+func addresseeOf(lines []byte) (a Addressee) {
+	first, _, _ := bytes.Cut(lines, newline)
+	_ = json.Unmarshal(first, &a) // a damaged line names no receiver
+	return a
 }
 
 // In returns the directory within a spool.
@@ -165,6 +176,9 @@ func scan(path string) (f File, err error) {
 		var line []byte
 		line, err = lines.ReadBytes('\n')
 		if err == nil || json.Valid(line) {
+			if f.Events == 0 {
+				f.For = addresseeOf(line)
+			}
 			f.Events++
 			f.intact += int64(len(line))
 			f.unterminated = err != nil
@@ -201,6 +215,9 @@ func (d *Dir) Append(path string, line []byte) error {
 	_, err = out.Write(line)
 	if err := errors.Join(err, out.Sync(), out.Close(), atomicfile.SyncDir(d.path), atomicfile.SyncDir(filepath.Dir(d.path))); err != nil {
 		return err
+	}
+	if f.Events == 0 {
+		f.For = addresseeOf(line)
 	}
 	f.Events += events
 	f.intact += int64(len(line))

@@ -279,7 +279,7 @@ func (n *Node) makeHTTP() error {
 
 		OldManager: readRtmgr, ExportIceStorm: n.exportIceStorm,
 
-		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax, Redeliver: n.redeliver,
+		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax, Redeliver: n.redeliver, Absence: n.absence,
 		StrictCost: n.options.IceService.Version.StrictCost,
 
 		RefuseReserved: n.options.RefuseReserved,

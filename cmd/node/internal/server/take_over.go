@@ -63,21 +63,24 @@ func (n *Node) repliedElsewhere(ctx context.Context, proxy []byte, within time.D
 	return replied, len(ids)
 }
 
+// surveySubscriber combines what the deliveries of all members show about a subscriber.
+func (n *Node) surveySubscriber(ctx context.Context, topic topics.ID, s *topics.Subscription, within time.Duration) (all delivery.Liveness) {
+	var members []string
+	for _, m := range n.cluster.View().Members {
+		members = append(members, m.ID)
+	}
+	replies, _ := livenessMethod.Gather(ctx, n.cluster, members, livenessRequest{topic, s.Serial, s.TakenOver, within, nil})
+	for _, l := range replies {
+		all = delivery.Liveness{Failing: all.Failing || l.Failing, Busy: all.Busy || l.Busy,
+			Failed: all.Failed || l.Failed, Replied: all.Replied || l.Replied}
+	}
+	return all
+}
+
 // subscriberFails implements ice.Config.Failing.
 func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.Subscription, sameProxy bool) bool {
 	v := n.cluster.View()
-	var members []string
-	for _, m := range v.Members {
-		members = append(members, m.ID)
-	}
-	survey := func(within time.Duration) (all delivery.Liveness) {
-		replies, _ := livenessMethod.Gather(ctx, n.cluster, members, livenessRequest{topic, s.Serial, s.TakenOver, within, nil})
-		for _, l := range replies {
-			all = delivery.Liveness{Failing: all.Failing || l.Failing, Busy: all.Busy || l.Busy,
-				Failed: all.Failed || l.Failed, Replied: all.Replied || l.Replied}
-		}
-		return all
-	}
+	survey := func(within time.Duration) delivery.Liveness { return n.surveySubscriber(ctx, topic, s, within) }
 	if t := v.Graph.ByID(topic); t == nil || !v.MayHaveDurableEvents(t.Name, time.Now().UnixNano()) {
 		l := survey(math.MaxInt64) // a durable backlog can outlast its policy
 		hasRestarted := sameProxy && l.Failed

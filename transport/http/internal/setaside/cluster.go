@@ -75,7 +75,7 @@ func (c *Cluster) serve(ctx context.Context, method string, r request) (out repl
 	case readMethod:
 		out.Data, err = c.Local.read(r.Selection)
 	case replayMethod:
-		out.Removed, err = c.Local.remove(ctx, r.Selection, step, c.Local.replayLine)
+		out.Removed, err = c.Local.remove(ctx, r.Selection, step, c.Local.newReplay())
 	case discardMethod:
 		out.Removed, err = c.Local.remove(ctx, r.Selection, step, discardLine)
 	}

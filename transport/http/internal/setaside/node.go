@@ -35,6 +35,8 @@ type Node struct {
 	View func() *fsm.View
 	// Redeliver gives an event to the receiver that it names. The context has a [delivery.Burst].
 	Redeliver func(context.Context, api.Publish) error
+	// CheckPresent returns an error if the receiver that an event names is absent.
+	CheckPresent func(context.Context, api.Publish) error
 }
 
 // Selection names events of one file, with the values of an [api.FailedFile].
@@ -174,6 +176,9 @@ func topicOf(line []byte) *string {
 // lineUser does something with a line before it is removed.
 type lineUser func(ctx context.Context, s Selection, f failed.File, line []byte) error
 
+// errStepFull is the result of a lineUser that leaves its line to the next step.
+var errStepFull = errors.New("the step is full")
+
 // remove passes the selected lines to use for about the time of step, or until it fails. It removes the lines that use has
 // accepted, once the events that it has published are stored. The result is valid after an error too.
 func (n *Node) remove(ctx context.Context, s Selection, step time.Duration, use lineUser) (api.FailedRemoved, error) {
@@ -191,6 +196,10 @@ func (n *Node) remove(ctx context.Context, s Selection, step time.Duration, use 
 			line, err := lines.ReadBytes('\n')
 			if lacksNewline := err == io.EOF && len(line) > 0; err == nil || lacksNewline {
 				err = use(publishing, s, r.File, line)
+			}
+			if errors.Is(err, errStepFull) {
+				result.More = true
+				break
 			}
 			if err != nil {
 				refusal = err
@@ -216,7 +225,27 @@ func discardLine(_ context.Context, s Selection, _ failed.File, line []byte) err
 	return nil
 }
 
-func (n *Node) replayLine(ctx context.Context, s Selection, f failed.File, line []byte) error {
+// A step replays stepEvents events, which an interruption may repeat. Each step rewrites the file, so it takes one part in
+// stepParts of a larger file.
+const (
+	stepEvents = 1000
+	stepParts  = 10
+)
+
+// replayStep is the state of one request to replay.
+type replayStep struct {
+	*Node
+	events  int
+	present failed.Addressee // the subscriber that was checked last
+}
+
+// newReplay returns the lineUser for one step.
+func (n *Node) newReplay() lineUser { return (&replayStep{Node: n}).replayLine }
+
+func (r *replayStep) replayLine(ctx context.Context, s Selection, f failed.File, line []byte) error {
+	if r.events >= max(stepEvents, f.Events/stepParts) {
+		return errStepFull
+	}
 	if len(bytes.TrimSpace(line)) == 0 {
 		return nil
 	}
@@ -228,11 +257,31 @@ func (n *Node) replayLine(ctx context.Context, s Selection, f failed.File, line 
 		return errOtherTopic
 	}
 	if event.Subscriber == nil && event.Link == nil {
-		event.Subscriber = n.subscriberOf(f, event.Topic)
+		event.Subscriber = r.subscriberOf(f, event.Topic)
 		if event.Subscriber == nil {
 			return &api.Error{Kind: api.NoSubscriber,
 				Message: fmt.Sprintf("the event names no receiver, and its file belongs to no subscriber of topic %q", event.Topic)}
 		}
 	}
-	return n.Redeliver(ctx, event)
+	if err := r.checkSubscriber(ctx, event); err != nil {
+		return err
+	}
+	r.events++
+	return r.Redeliver(ctx, event)
+}
+
+// checkSubscriber keeps the only copy of an event from an absent subscriber, which may be removed with its backlog.
+func (r *replayStep) checkSubscriber(ctx context.Context, event api.Publish) error {
+	if event.Subscriber == nil {
+		return nil
+	}
+	to := failed.Addressee{Topic: event.Topic, Subscriber: *event.Subscriber}
+	if to == r.present {
+		return nil
+	}
+	if err := r.CheckPresent(ctx, event); err != nil {
+		return err
+	}
+	r.present = to
+	return nil
 }

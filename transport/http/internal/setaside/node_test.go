@@ -43,6 +43,7 @@ func newFixture(t *testing.T, content string) *fixture {
 		f.delivered += e.Text
 		return nil
 	}}
+	f.CheckPresent = func(context.Context, api.Publish) error { return nil }
 	f.path = f.Dir.Path("a", "shop/s")
 	if err := f.Dir.Append(f.path, []byte(content)); err != nil {
 		t.Fatal(err)
@@ -72,7 +73,7 @@ func (f *fixture) want(delivered, left string) {
 func TestReplayEndsAlthoughAnEventFailsAgain(t *testing.T) {
 	for _, step := range []time.Duration{0, time.Hour} {
 		f := newFixture(t, line("a", "1")+line("a", "fails again")+line("a", "2"))
-		if events, err := f.removeAll(step, f.replayLine); events != 3 || err != nil {
+		if events, err := f.removeAll(step, f.newReplay()); events != 3 || err != nil {
 			t.Errorf("replayed %d, %v", events, err)
 		}
 		f.want("12", line("a", "fails again"))
@@ -82,7 +83,7 @@ func TestReplayEndsAlthoughAnEventFailsAgain(t *testing.T) {
 func TestReplayKeepsAllFromTheFirstLineThatItCannotDeliver(t *testing.T) {
 	for _, bad := range []string{line("a", "refused"), line("b", "x"), "damaged\n"} {
 		f := newFixture(t, line("a", "1")+bad+line("a", "2"))
-		if events, err := f.removeAll(time.Hour, f.replayLine); events != 1 || err == nil {
+		if events, err := f.removeAll(time.Hour, f.newReplay()); events != 1 || err == nil {
 			t.Errorf("%q: replayed %d, %v", bad, events, err)
 		}
 		f.want("1", bad+line("a", "2"))
@@ -93,7 +94,7 @@ func TestConcurrentReplaysDeliverEachEventOnce(t *testing.T) {
 	f := newFixture(t, strings.Repeat(line("a", "1")+line("a", "2"), 5))
 	var replays sync.WaitGroup
 	for range 4 {
-		replays.Go(func() { f.removeAll(0, f.replayLine) })
+		replays.Go(func() { f.removeAll(0, f.newReplay()) })
 	}
 	replays.Wait()
 	f.want("1212121212", "")
@@ -108,7 +109,7 @@ func TestLineWithoutAReceiverWaitsForTheSubscriberOfItsFile(t *testing.T) {
 	}
 	for _, op := range []fsm.Op{fsm.Init{ClusterID: "c", Instance: "i", Version: fsm.Version7}, fsm.CreateTopic{Name: "a"},
 		subscribe("other"), subscribe("shop")} {
-		f.removeAll(0, f.replayLine)
+		f.removeAll(0, f.newReplay())
 		f.want("", old)
 		if _, err := f.group.Propose(t.Context(), op, "test"); err != nil {
 			t.Fatal(err)
@@ -117,7 +118,7 @@ func TestLineWithoutAReceiverWaitsForTheSubscriberOfItsFile(t *testing.T) {
 	if got := f.list()[0].Receiver; got != "shop/s" {
 		t.Errorf("the receiver is %q", got)
 	}
-	f.removeAll(0, f.replayLine)
+	f.removeAll(0, f.newReplay())
 	f.want("1", "")
 }
 
@@ -209,7 +210,7 @@ func TestLastLineWithoutANewlineIsReadAndReplayedOnlyForItsTopic(t *testing.T) {
 		if got, err := f.read(f.listed); string(got) != c.read || err != nil {
 			t.Errorf("read %q, want %q; %v", got, c.read, err)
 		}
-		_, err = f.removeAll(time.Hour, f.replayLine)
+		_, err = f.removeAll(time.Hour, f.newReplay())
 		if !errors.Is(err, c.err) {
 			t.Errorf("replay: %v, want %v", err, c.err)
 		}
@@ -235,4 +236,26 @@ func TestReadRefusesASelectionThatEndsBehindTheFile(t *testing.T) {
 	if got, err := f.read(f.listed); len(got) > 0 || !errors.Is(err, failed.ErrGone) {
 		t.Errorf("read %q, %v", got, err)
 	}
+}
+
+func TestEachStepOfAReplayIsLimitedAndChecksTheSubscriberOnce(t *testing.T) {
+	f := newFixture(t, strings.Repeat(line("a", "1"), stepEvents)+line("a", "2"))
+	absent := errors.New("absent")
+	checks := 0
+	f.CheckPresent = func(context.Context, api.Publish) error {
+		checks++
+		if checks > 1 {
+			return absent
+		}
+		return nil
+	}
+	got, err := f.remove(t.Context(), f.listed, time.Hour, f.newReplay())
+	if got != (api.FailedRemoved{Events: stepEvents, More: true}) || err != nil {
+		t.Errorf("first step: %+v, %v", got, err)
+	}
+	got, err = f.remove(t.Context(), f.listed, time.Hour, f.newReplay())
+	if got.Events != 0 || !errors.Is(err, absent) {
+		t.Errorf("second step: %+v, %v", got, err)
+	}
+	f.want(strings.Repeat("1", stepEvents), line("a", "2"))
 }

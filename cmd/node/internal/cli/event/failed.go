@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"floe/cmd/node/internal/cli/command"
@@ -21,7 +23,8 @@ func FailedCommands() []*command.Spec {
 		{Name: "failed", Short: "list, show, replay or discard events that were set aside",
 			Long: `Work on the events of durable topics that a subscriber kept failing on, or that
 were too large for a link. The commands cover all nodes, and the topics that you
-may manage. If a node does not respond, they do the rest, name it and exit with 4.`,
+may manage. If a node does not respond, they do the rest, name it and exit with 4.
+The log of the node that set an event aside has the subscriber's exception.`,
 			Example: "floe failed list"},
 		{Name: "list", Parent: "failed", Args: args, Max: 2, Topic: command.FirstArg, HasJSON: true, HasStale: true,
 			Short: "count the failed events of each receiver and node", Example: "floe failed list", Run: withFailed(listFailed)},
@@ -31,7 +34,8 @@ may manage. If a node does not respond, they do the rest, name it and exit with 
 			Short: "deliver failed events to their receivers again",
 			Long: `Return each failed event to the backlog of its receiver, under the topic's current
 policy. An event leaves its file once that is acknowledged, so an interruption may
-repeat events, but loses none. The events of a receiver that is gone stay.`,
+repeat events, but loses none. The events of a receiver that is gone stay, and so do
+those of a subscriber that is absent.`,
 			Example: "floe failed replay orders", Run: withFailed(replayFailed)},
 		{Name: "discard", Parent: "failed", Args: args, Max: 2, Topic: command.FirstArg, HasJSON: true, Flags: command.AddPlanFlags,
 			Short: "delete failed events", Example: "floe failed discard orders billing", Run: withFailed(discardFailed)},
@@ -55,12 +59,22 @@ func withFailed(run func(context.Context, *command.Session, *command.Call, api.F
 		if err != nil {
 			return err
 		}
+		if topic != nil && len(list.Files) == 0 {
+			warnOfUnknownTopic(ctx, s, *topic)
+		}
 		err = run(ctx, s, c, list)
 		missing := missingFailed(list)
 		if err != nil && missing != nil {
 			s.Warn("warning", missing)
 		}
 		return cmp.Or(err, missing)
+	}
+}
+
+func warnOfUnknownTopic(ctx context.Context, s *command.Session, name string) {
+	_, err := s.Client.Topic(ctx, name)
+	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.NoSuchTopic {
+		s.Warn("warning", fmt.Errorf("no topic has the name %q; give an exact name, or none for all topics", name))
 	}
 }
 
@@ -85,6 +99,9 @@ func listFailed(_ context.Context, s *command.Session, _ *command.Call, list api
 			console.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", *cmp.Or(f.Topic, new("?")), cmp.Or(f.Receiver, "?"), f.Node, f.Events, f.Cause)
 		}
 		w.Flush()
+		if len(list.Files) > 0 {
+			console.Fprintf(s.Err, "for the errors, search each node's log for \"is set aside\"\n")
+		}
 	})
 }
 
@@ -144,7 +161,33 @@ func printFailedFile(ctx context.Context, s *command.Session, f api.FailedFile) 
 	return nil
 }
 
+// warnOfPolicies names the topics whose current policy can drop a replayed event.
+func warnOfPolicies(ctx context.Context, s *command.Session, list api.FailedList) {
+	needsRetry := map[string]bool{} // by topic; an event that is too large is set aside without --retry
+	for _, f := range list.Files {
+		if f.Topic != nil {
+			needsRetry[*f.Topic] = needsRetry[*f.Topic] || f.Cause == "refused"
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(needsRetry)) {
+		topic, err := s.Client.Topic(ctx, name)
+		if err != nil {
+			continue // the replay reports its own errors
+		}
+		switch {
+		case !topic.Policy.Durable:
+			s.Warn("warning", fmt.Errorf("topic %q is not durable, so an event that fails again is dropped", name))
+		case needsRetry[name] && topic.Policy.RetrySeconds == 0:
+			s.Warn("warning", fmt.Errorf("topic %q has no --retry, so an event that fails again is dropped", name))
+		}
+		if age := topic.Policy.MaxAgeSeconds; age > 0 {
+			s.Warn("warning", fmt.Errorf("topic %q has --max-age, so a replayed event that waits for %gs is dropped", name, age))
+		}
+	}
+}
+
 func replayFailed(ctx context.Context, s *command.Session, _ *command.Call, list api.FailedList) error {
+	warnOfPolicies(ctx, s, list)
 	err := removeFailed(ctx, s, list, "replayed", s.Client.ReplayFailed)
 	if refused, ok := errors.AsType[*api.Error](err); ok {
 		switch refused.Kind {

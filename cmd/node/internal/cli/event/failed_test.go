@@ -1,0 +1,116 @@
+package event_test
+
+import (
+	"net"
+	"os"
+	"strings"
+	"testing"
+
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/console"
+	"floe/scripts/floetest"
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+	"floe/transport/ice/proto"
+)
+
+const failedEvent = `{"topic":"orders","subscriber":"billing","text":"one"}` + "\n"
+
+// nodeWithFailedEvent starts a node that has failedEvent in a file, and no topics.
+func nodeWithFailedEvent(t *testing.T) (address string) {
+	data := clitest.WriteTree(t, map[string]string{"lock": "", "spool/failed/orders.jsonl": failedEvent})
+	_, address = clitest.StartNode(t, "--data", data)
+	return address
+}
+
+func wantFailedEvents(t *testing.T, address, want string) {
+	t.Helper()
+	if got, _ := clitest.MustRun(t, address, "failed", "show"); got != want {
+		t.Errorf("the failed events are %q, want %q", got, want)
+	}
+}
+
+func TestFailedDiscardAsksAlsoForOneFile(t *testing.T) {
+	address := nodeWithFailedEvent(t)
+	for _, c := range []struct {
+		answer, left string
+		code         int
+	}{{answer: "n\n", left: failedEvent, code: 1}, {answer: "y\n"}} {
+		answer, err := os.Open(clitest.WriteTemp(t, "answer", c.answer))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Close()
+		var screen strings.Builder
+		p := clitest.Process("FLOE_TIMEOUT=" + floetest.Patience.String())
+		p.In = console.ControllingTerminal{File: answer}
+		p.Out = &screen
+		p.Err = &screen
+		code := clitest.Run(t.Context(), []string{"failed", "discard", "--addr", address}, p)
+		if code != c.code || !strings.Contains(screen.String(), `1 failed event: receiver "billing" of topic "orders"`) {
+			t.Errorf("answer %q: exit %d: %s", c.answer, code, &screen)
+		}
+		wantFailedEvents(t, address, c.left)
+	}
+}
+
+func TestFailedCommandsWarnIfNoTopicOrFileHasTheName(t *testing.T) {
+	address := nodeWithFailedEvent(t)
+	clitest.MustRun(t, address, "create", "idle")
+	for _, verb := range []string{"list", "show", "replay", "discard"} {
+		for topic, warns := range map[string]bool{"ordres": true, "orders.>": true, "idle": false} {
+			_, errs := clitest.MustRun(t, address, "failed", verb, topic)
+			if strings.Contains(errs, "no topic has the name") != warns {
+				t.Errorf("%s %s: %q, want a warning = %t", verb, topic, errs, warns)
+			}
+		}
+	}
+	out, errs := clitest.MustRun(t, address, "failed", "list", "orders")
+	if !strings.Contains(out, "billing") || strings.Contains(errs, "warning") || !strings.Contains(errs, "node's log") {
+		t.Errorf("the file of a topic that is gone: %s%s", out, errs)
+	}
+}
+
+func TestFailedReplayWarnsOfAPolicyThatCanDropItsEvents(t *testing.T) {
+	address := nodeWithFailedEvent(t)
+	clitest.MustRun(t, address, "create", "orders")
+	for flags, want := range map[string]string{
+		"--durable --retry 1s":              "",
+		"--durable":                         "has no --retry",
+		"--durable --retry 1s --max-age 8s": "waits for 8s",
+		"--max-age 8s":                      "is not durable",
+	} {
+		clitest.MustRun(t, address, strings.Fields("policy set orders "+flags)...)
+		_, _, errs := clitest.RunAt(address, "failed", "replay")
+		if !strings.Contains(errs, want) || strings.Contains(errs, "warning") != (want != "") {
+			t.Errorf("%s: %q, want %q", flags, errs, want)
+		}
+	}
+}
+
+func TestFailedReplayKeepsTheEventsOfAnAbsentSubscriber(t *testing.T) {
+	address := nodeWithFailedEvent(t)
+	exited, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	exited.Close()
+	proxy, err := proto.ParseProxy("billing:tcp -h " + strings.Replace(exited.Addr().String(), ":", " -p ", 1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	clitest.MustRun(t, address, "policy", "set", "orders", "--durable", "--retry", "1s")
+	c := client.New(client.Config{Addresses: []string{address}, Timeout: floetest.Patience})
+	defer c.Close()
+	_, err = c.ImportIceStorm(t.Context(), api.ImportIceStorm{Instance: "IceStorm", Topics: []string{"orders"},
+		Receivers: []api.ImportReceiver{{Topic: "orders", Proxy: proto.AppendProxy(nil, &proxy, proto.Encoding11)}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	code, out, errs := clitest.RunAt(address, "failed", "replay")
+	if code != 1 || out != "replayed 0 events\n" || !strings.Contains(errs, "the subscriber is absent") {
+		t.Errorf("exit %d: %s%s", code, out, errs)
+	}
+	wantFailedEvents(t, address, failedEvent)
+	clitest.MustRun(t, address, "pub", "--replay", clitest.WriteTemp(t, "copy.jsonl", failedEvent))
+}
