@@ -146,5 +146,6 @@ func (n *Node) restoreProblems() []string {
 		return nil
 	}
 	return []string{"this restored node is alone, but the backup's cluster had several nodes; start the others, and connect " +
-		"all to one of them with floe join. If it is meant to run alone, its first change ends this report"}
+		"all to one of them with floe join. If it is meant to run alone, its first change ends this report. If the old cluster " +
+		"still runs, run floe remove for this node there, start it with an empty data directory, and run floe join"}
 }

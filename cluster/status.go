@@ -255,7 +255,7 @@ func (n *Node) checkStoring() error {
 	}
 	switch leader := n.LeaderID(); {
 	case !n.life.State().IsMember():
-		return errors.New("not a member yet")
+		return fmt.Errorf("not a member yet; the leader must reach this node at %s", n.self.Address)
 	case leader == "":
 		if q := n.impairment(); q != nil {
 			return errors.New("no leader here: " + q.Reason)

@@ -106,7 +106,7 @@ func CheckDir(dir string) error {
 		return makeDir(dir)
 	}
 	if err != nil {
-		return fmt.Errorf("data directory %s: %w", dir, err)
+		return fmt.Errorf("data directory %s: %w", dir, owner.Explain(dir, err))
 	}
 	if !info.IsDir() {
 		return fmt.Errorf("data directory %s: is a file, not a directory", dir)
@@ -129,7 +129,7 @@ func ProbeDir(dir string) error {
 	}
 	switch info, err := os.Stat(nearest); {
 	case err != nil:
-		return fmt.Errorf("data directory %s: %w", dir, err)
+		return fmt.Errorf("data directory %s: %w", dir, owner.Explain(dir, err))
 	case !info.IsDir():
 		return fmt.Errorf("data directory %s: is a file, not a directory", dir)
 	}
@@ -156,7 +156,7 @@ func makeDir(dir string) error {
 func checkOurs(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("data directory %s: %w", dir, err)
+		return fmt.Errorf("data directory %s: %w", dir, owner.Explain(dir, err))
 	}
 	foreign := ""
 	for _, e := range entries {

@@ -54,7 +54,9 @@ func (j *Joiner) backupConflict(hellos []discovery.Hello) string {
 	for _, h := range hellos {
 		if j.hasOtherState(h) {
 			return fmt.Sprintf("in no cluster yet: this node holds a restored backup (%s), but node %s at %s has "+
-				"another state; to restore, stop that node and run the same floe restore there", j.Backup, h.ID, h.Address)
+				"another state; to restore, stop that node and run the same floe restore there. To keep a running cluster instead, "+
+				"run floe remove for this node there, start it with an empty data directory, and add it with --join or floe join",
+				j.Backup, h.ID, h.Address)
 		}
 	}
 	return ""
