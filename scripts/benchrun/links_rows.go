@@ -129,23 +129,27 @@ func poorLineRows() []row {
 	wayBack := group("way back", delayLine{roundTrip: siteRoundTrip, rate: 4e6, backRate: 5e5, cubic: true}, east)
 	far := group("1.5 s", delayLine{roundTrip: 1500 * time.Millisecond, rate: 5e5})
 	far.longer = 3
-	return slices.Concat(lossy.besideTCP(0.85, linkCounts...), jittery.besideTCP(0.85, linkCounts...),
-		shared.besideTCP(0.85, linkCounts...), wayBack.besideTCP(0.7, linkCounts...),
+	return slices.Concat(lossy.besideTCP(0.9, linkCounts...), jittery.besideTCP(0.9, linkCounts...),
+		shared.besideTCP(0.9, linkCounts...), wayBack.besideTCP(0.7, linkCounts...),
 		[]row{far.withLinks(16).row("floe", largeEvent, measureLinksWithNATS, noLoss)})
 }
 
-func fullSpeedRows() (rows []row) {
+func fullSpeedRows() []row {
 	noDelay := rowGroup{"no delay", fullSpeedTable, lineLoad{}}
 	noRate := rowGroup{"no rate", fullSpeedTable, lineLoad{line: delayLine{roundTrip: siteRoundTrip}}}
-	for _, g := range []rowGroup{noDelay, noDelay.withLinks(16), noRate} {
-		for _, size := range []int{smallEvent, largeEvent} {
-			gateway := g.row(natsPeer, size, measureGateway)
-			links := g.row("floe", size, measureLinksWithNATS, shareOf(1, gateway), noLoss)
-			links.unpaired = g.line.roundTrip > 0
-			rows = append(rows, gateway, links)
-		}
-	}
-	return rows
+	manyTopics := noDelay.withLinks(16)
+	return slices.Concat(
+		noDelay.besideGateway(1.3, smallEvent), noDelay.besideGateway(1.1, largeEvent),
+		manyTopics.besideGateway(1, smallEvent), manyTopics.besideGateway(1, largeEvent),
+		noRate.besideGateway(1.2, smallEvent), noRate.besideGateway(1, largeEvent))
+}
+
+// besideGateway returns the rows of nats-server's gateway, and of links that should carry a share of its payload.
+func (g rowGroup) besideGateway(share float64, size int) []row {
+	gateway := g.row(natsPeer, size, measureGateway)
+	links := g.row("floe", size, measureLinksWithNATS, shareOf(share, gateway), noLoss)
+	links.unpaired = g.line.roundTrip > 0
+	return []row{gateway, links}
 }
 
 func linkLatencyRows() []row {

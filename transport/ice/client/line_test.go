@@ -409,3 +409,11 @@ func TestLargeEventsBehindAProxyDoNotPassForALongRoundTrip(t *testing.T) {
 		wantEqual(t, f.peak <= 5, true)
 	})
 }
+
+func TestRequestsGrowWithTheRateOfALineThatHasNothingInFlight(t *testing.T) {
+	for answered, want := range map[int]int{1 << 20: minRequest, 16 << 20: 32 << 10, 1 << 30: forwardBytes} {
+		l := line{answered: throughput{bytes: answered}}
+		got, _ := l.admit(&link{origin: "o"})
+		wantEqual(t, got.bytes, want)
+	}
+}
