@@ -145,7 +145,9 @@ func (f *farNode) execute(message []byte) []byte {
 		}
 		return proto.AppendUnknown(nil, r.ID, status, "refused")
 	case !f.serial && !f.dedupe.InOrder(r.Context):
-		f.outOfOrder += len(message)
+		if hasEvents(&r) { // an empty request only asks whether an earlier one has arrived
+			f.outOfOrder += len(message)
+		}
 		return proto.AppendUnknown(nil, r.ID, linkkey.StatusNotNow, linkkey.Gap)
 	case f.isFull != nil && f.isFull(&r):
 		return proto.AppendUnknown(nil, r.ID, linkkey.StatusNotNow, "full")
@@ -162,6 +164,11 @@ func (f *farNode) execute(message []byte) []byte {
 		reply = linkkey.AppendOffer(reply, f.limit)
 	}
 	return proto.EndResult(reply, result)
+}
+
+func hasEvents(r *proto.Request) (found bool) {
+	proto.ForEachEvent(r.Encaps, func(proto.Event) { found = true })
+	return found
 }
 
 // sender starts a node with a link to f, and with its spool in dir.
