@@ -23,6 +23,8 @@ const (
 	minRequest   = 8 << 10
 	// A fast line without delay has little in flight. Its requests hold 1/answeredShare of what it has lately answered.
 	answeredShare = 512
+	// fillingRequests is how many full requests fill any line. The rest of maxRequests lets the bytes in flight grow.
+	fillingRequests = maxRequests * 3 / 4
 
 	// The kernel holds lineUnsent bytes beyond TCP's window, and the writer gathers lineWrite. A quiet link waits for both.
 	lineUnsent = 32 << 10
@@ -114,8 +116,15 @@ func (l *line) admit(s *link) (t turn, ok bool) {
 		return t, false
 	}
 	l.quiet.remove(s)
-	t.bytes = max(minRequest, l.inFlight/requestShare, min(l.answered.bytes/answeredShare, forwardBytes))
+	t.bytes = l.fullRequest()
 	return t, true
+}
+
+// fullRequest returns the size of a full request. It exceeds forwardBytes only as far as one link needs that to fill the line,
+// because a link that sends from the spool may have no more than forwardBytes ready for its turn.
+func (l *line) fullRequest() int {
+	size := max(minRequest, l.inFlight/requestShare, l.answered.bytes/answeredShare)
+	return min(size, max(forwardBytes, l.inFlight/fillingRequests))
 }
 
 // wake lets a quiet link go before the busy ones.

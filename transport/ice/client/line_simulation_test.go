@@ -36,6 +36,9 @@ func TestSimulatedLines(t *testing.T) {
 		"behind after cut": {Rate: 64e3, Trip: oceanTrip, Cut: 10 * time.Second, Links: []linkCase{steady, saturated, saturated}},
 		"distant IceStorm": {Rate: 1e6, Trip: 700 * time.Millisecond, IceStorm: true, Links: []linkCase{steady}},
 		"tunnel":           {Rate: 125e3, Trip: oceanTrip, Proxy: true, Links: []linkCase{quiet, saturated}},
+		"fast tunnel": {Rate: 4e6, Trip: 16 * time.Millisecond, Proxy: true, Links: []linkCase{
+			{Load: saturatedLoad, Size: 10e3, Durable: true}, {Load: steadyLoad, Size: 3500, Pause: 10 * time.Millisecond},
+		}},
 		"crowded":          {Rate: 16e3, Trip: oceanTrip, Links: append(slices.Repeat([]linkCase{saturated}, 16), quiet)},
 		"crowded and fast": {Rate: 2e6, Trip: oceanTrip, Links: append(slices.Repeat([]linkCase{saturated}, 16), quiet)},
 		"full target":      {Rate: 2e6, Trip: oceanTrip, Links: []linkCase{refused}},
