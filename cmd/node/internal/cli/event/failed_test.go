@@ -78,7 +78,7 @@ func TestFailedReplayWarnsOfAPolicyThatCanDropItsEvents(t *testing.T) {
 		"--durable --retry 1s":              "",
 		"--durable":                         "has no --retry",
 		"--durable --retry 1s --max-age 8s": "waits for 8s",
-		"--max-age 8s":                      "is not durable",
+		"--durable=false --max-age 8s":      "is not durable",
 	} {
 		clitest.MustRun(t, address, strings.Fields("policy set orders "+flags)...)
 		_, _, errs := clitest.RunAt(address, "failed", "replay")
