@@ -11,7 +11,7 @@ const (
 	// maxWindow limits the bytes that await a reply on one connection; see windowLimit.
 	maxWindow = 32 << 20
 	// A proxy acknowledges at once, so TCP would not block the writer until megabytes wait there. The window is therefore
-	// what the line has lately answered in windowTime plus its round trip, or up to twice that, and at least minWindow.
+	// about 1.5 times what the line has lately answered in windowTime plus its round trip, and at least minWindow.
 	windowTime = 2 * time.Second
 	minWindow  = 64 << 10
 	// maxTrip limits that round trip, which includes the time that a large event needs to cross the line.

@@ -1,6 +1,9 @@
 package client
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // A stalled connection holds its last write in memory, outside the queues' budget. So the connections divide allWrites
 // among them. A busy one may instead write 1/busyShare of its recent bytes, so that idle and stalled connections do not
@@ -12,15 +15,22 @@ const (
 	busyShare = 128
 )
 
-// throughput counts the recent bytes of a connection. The count halves every second.
+// throughput counts the recent bytes of a connection. The count halves every second, so it settles at about 1.5 seconds' worth.
+// It falls in small steps, because a window that halved at once would keep its line closed for most of each second.
 type throughput struct {
-	second int64
-	bytes  int
+	step  int64
+	bytes int
 }
 
+const stepsPerSecond = 16
+
 func (t *throughput) add(now int64, bytes int) {
-	second := now / int64(time.Second)
-	t.second, t.bytes = second, t.bytes>>max(0, second-t.second)+bytes
+	step := now / int64(time.Second/stepsPerSecond)
+	if step > t.step {
+		t.bytes = int(float64(t.bytes) * math.Exp2(float64(t.step-step)/stepsPerSecond))
+	}
+	t.step = step
+	t.bytes += bytes
 }
 
 func (t *throughput) writeSize(connections int) int {

@@ -17,3 +17,15 @@ func TestOnlyABusyConnectionKeepsLargeWritesAmongMany(t *testing.T) {
 		}
 	}
 }
+
+func TestThroughputOfASteadyRateStaysLevel(t *testing.T) {
+	const rate = 1_000_000
+	var recent throughput
+	for at := time.Duration(0); at < 12*time.Second; at += 10 * time.Millisecond {
+		recent.add(int64(at), rate/100)
+		isLevel := recent.bytes > 1.38*rate && recent.bytes < 1.5*rate
+		if at > 10*time.Second && !isLevel {
+			t.Fatalf("after %v the count is %d", at, recent.bytes)
+		}
+	}
+}
