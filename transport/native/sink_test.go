@@ -110,6 +110,20 @@ func TestBundledEventsOfALinkHaveTheOutcomeOfSingleOnes(t *testing.T) {
 	}
 }
 
+func TestEventsOfALinkStaySingleWhileQueuesAreLimited(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t, "a"))
+		n1, n2 := net.start("n1"), net.start("n2")
+		n1.SetQueue(1000, 0)
+		remote := connect(t, n2, "a")
+		n1.config.Hub.Topic("a").DeliverToSink(linkEvents(500), new(delivery.Burst))
+		remote.receive(500)
+		if got := net.frames(frameBundle) + net.frames(frameLastBundle); got != 500 {
+			t.Errorf("the other node got %d frames, want one for each event", got)
+		}
+	})
+}
+
 func TestSlowSubscriberDoesNotPauseALink(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := newNet(t, newGroup(t, "a")).start("n1")
