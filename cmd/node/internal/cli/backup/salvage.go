@@ -46,6 +46,9 @@ type salvagedLog struct {
 
 func createSalvagedLog(dir string, id uint64, first time.Time) (*salvagedLog, error) {
 	file, err := os.OpenFile(filepath.Join(dir, fmt.Sprintf("%d.jsonl", id)), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, os.ErrExist) {
+		return nil, fmt.Errorf("%w; to salvage again, first delete the earlier recordings", err)
+	}
 	if err != nil {
 		return nil, err
 	}
