@@ -69,7 +69,7 @@ type Config struct {
 	Open func(ctx context.Context, node string) (Stream, error)
 	// MessageSizeMax is the size limit of an event, in bytes. The default is 1 MiB.
 	MessageSizeMax int
-	// QueueEvents and QueueBytes limit each queue; see [Native.SetQueue].
+	// QueueEvents and QueueBytes limit each subscriber's queue; see [Native.SetQueue].
 	QueueEvents, QueueBytes int
 	// Log is the logger. If it is nil, nothing is logged.
 	Log hclog.Logger
@@ -156,7 +156,7 @@ func New(config Config) *Native {
 	return n
 }
 
-// SetQueue changes the limits of all queues, including existing ones, which drop their oldest events if they are over
+// SetQueue changes the limits of all subscribers' queues, including existing ones, which drop their oldest events if they are over
 // the new limits. 0 means no limit.
 func (n *Native) SetQueue(events, bytes int) {
 	n.mu.Lock()
@@ -168,9 +168,6 @@ func (n *Native) SetQueue(events, bytes int) {
 	}
 	for s := range n.local {
 		s.queue.setLimits(n.limits)
-	}
-	for o := range n.outlets {
-		o.queue.setLimits(n.limits)
 	}
 }
 

@@ -30,6 +30,7 @@ func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 	o := &outlet{sender: sender{stream: s, acks: make(chan uint64, 1)}, node: node, patterns: map[pattern]*subscription{}}
 	n.mu.Lock()
 	o.queue = n.newQueue(delivery.Owner{Kind: "node", Name: node}, &n.counts.between)
+	o.queue.setLimits(delivery.Limits{}) // it serves all subscribers of that node, which applies the limits to each
 	n.outlets[o] = struct{}{}
 	n.retryNow(node)
 	n.mu.Unlock()

@@ -49,14 +49,11 @@ func (n *Native) PutAll(id topics.ID, name string, events []proto.Event, b *deli
 	if !r.match() {
 		return
 	}
-	// A limit also applies to the queue for another node, which a link cannot be paused for. Single messages are written to
-	// that node at once, but bundles would pile up there.
-	queuesAreLimited := n.bundles.Load().urgent
 	buf := r.buf[:0]
 	for i := range events {
 		var m Msg
 		buf, m = appendMessage(buf, &events[i])
-		if queuesAreLimited || !r.hasRoomFor(&m) {
+		if !r.hasRoomFor(&m) {
 			r.flush()
 		}
 		r.collect(&m)

@@ -110,16 +110,21 @@ func TestBundledEventsOfALinkHaveTheOutcomeOfSingleOnes(t *testing.T) {
 	}
 }
 
-func TestEventsOfALinkStaySingleWhileQueuesAreLimited(t *testing.T) {
+func TestLimitsOfSubscribersDoNotApplyToTheQueueForAnotherNode(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		net := newNet(t, newGroup(t, "a"))
-		n1, n2 := net.start("n1"), net.start("n2")
-		n1.SetQueue(1000, 0)
-		remote := connect(t, n2, "a")
-		n1.config.Hub.Topic("a").DeliverToSink(linkEvents(500), new(delivery.Burst))
-		remote.receive(500)
-		if got := net.frames(frameBundle) + net.frames(frameLastBundle); got != 500 {
-			t.Errorf("the other node got %d frames, want one for each event", got)
+		net := newNet(t, newGroup(t, "a", "b", "c"))
+		limit := func(c *Config) { c.QueueEvents = 1000 }
+		n1, n2 := net.start("n1", limit), net.start("n2", limit)
+		clients := map[string]*testClient{"a": connect(t, n2, "a"), "b": connect(t, n2, "b"), "c": connect(t, n2, "c")}
+
+		net.mu.Lock() // stalls the stream
+		for topic := range clients {
+			n1.config.Hub.Topic(topic).DeliverToSink(linkEvents(900), nil)
+		}
+		n1.SetQueue(950, 0)
+		net.mu.Unlock()
+		for _, c := range clients {
+			c.receive(900)
 		}
 	})
 }
