@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -175,12 +176,28 @@ func TestFirstNodeKeepsItsPlaceAfterRefusalOrCancellation(t *testing.T) {
 		_, err := c.Topics(t.Context())
 		mustSucceed(t, err)
 		started.Store(true)
+		if got, err := c.Topics(t.Context()); err != nil || got[0].Name != "n1" {
+			t.Errorf("after its start: got %v, %v, want the response of n1", got, err)
+		}
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
 		_, err = c.Topics(canceled)
 		wantKind(t, err, api.Cancelled, "canceled")
 		if got, err := c.Topics(t.Context()); err != nil || got[0].Name != "n1" {
 			t.Errorf("got %v, %v, want the response of n1", got, err)
+		}
+	})
+}
+
+func TestStreamResumesAtTheNodeAfterTheOneThatServedIt(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		endsAtOnce := serve(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"subscribed":true}`+"\n") })
+		healthy := serve(t, healthyNode)
+		stream, err := newClient(t, 3*time.Second, silent(t), endsAtOnce, healthy).Subscribe(t.Context(), []string{"A"})
+		mustSucceed(t, err)
+		defer stream.Close()
+		if got, err := stream.Next(); err != nil || !strings.HasSuffix(got.Gap, healthy) {
+			t.Errorf("got %+v, %v, want it to resume on %s", got, err, healthy)
 		}
 	})
 }

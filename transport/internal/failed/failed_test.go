@@ -96,3 +96,21 @@ func TestMoveContinuesBehindTheSentLinesUnlessTheyWereEdited(t *testing.T) {
 		}
 	}
 }
+
+func TestFileIsForTheReceiverOfItsFirstLine(t *testing.T) {
+	spool := t.TempDir()
+	running, restarted := In(spool), In(spool)
+	path := running.Path("a", "s")
+	err := errors.Join(
+		running.Append(path, []byte(`{"topic":"a","subscriber":"s"}`+"\n")),
+		running.Append(path, []byte("{}\n")),
+		restarted.Load())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range []*Dir{running, restarted} {
+		if got := d.Files()[0].For; got != (Addressee{Topic: "a", Subscriber: "s"}) {
+			t.Errorf("got %+v", got)
+		}
+	}
+}
