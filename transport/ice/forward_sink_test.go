@@ -12,11 +12,11 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// recordingSink records the operations of its events.
+// recordingSink records the operation and parameters of each of its events.
 type recordingSink struct {
-	tapped     bool
-	operations []string
-	calls      int
+	tapped bool
+	events []string
+	calls  int
 }
 
 func (s *recordingSink) Wants(topics.ID) bool          { return s.tapped }
@@ -29,9 +29,7 @@ func (s *recordingSink) Put(id topics.ID, name string, ev *delivery.Event, b *de
 func (s *recordingSink) PutAll(_ topics.ID, _ string, events []proto.Event, _ *delivery.Burst) {
 	s.calls++
 	for _, e := range events {
-		if len(e.Encaps) > 0 {
-			s.operations = append(s.operations, string(e.Operation))
-		}
+		s.events = append(s.events, string(e.Operation)+string(e.Encaps))
 	}
 }
 
@@ -40,8 +38,14 @@ func TestForwardedEventsAreBundledOnlyIfNothingButTheSinkWantsThem(t *testing.T)
 	var events []proto.Event
 	var want []string
 	for i := range n {
-		want = append(want, strconv.Itoa(i))
-		events = append(events, proto.Event{Operation: []byte(want[i])})
+		e := proto.Event{Operation: []byte(strconv.Itoa(i))}
+		parameters := noParameters
+		if i%2 == 0 {
+			parameters = []byte{7, 0, 0, 0, 1, 1, byte(i)}
+			e.Encaps = parameters
+		}
+		events = append(events, e)
+		want = append(want, string(e.Operation)+string(parameters))
 	}
 	for name, tt := range map[string]struct {
 		change         fsm.Op
@@ -75,8 +79,8 @@ func TestForwardedEventsAreBundledOnlyIfNothingButTheSinkWantsThem(t *testing.T)
 			if _, err := c.message(); err != nil {
 				t.Fatal(err)
 			}
-			if !slices.Equal(sink.operations, want) || sink.calls != tt.calls {
-				t.Errorf("the sink got %d events in %d calls, want all in order in %d", len(sink.operations), sink.calls, tt.calls)
+			if !slices.Equal(sink.events, want) || sink.calls != tt.calls {
+				t.Errorf("the sink got %d events in %d calls, want all in order in %d", len(sink.events), sink.calls, tt.calls)
 			}
 			if got := hub.Stats().Incoming; got != n {
 				t.Errorf("counted %d events", got)

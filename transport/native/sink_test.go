@@ -142,3 +142,16 @@ func TestSlowSubscriberDoesNotPauseALink(t *testing.T) {
 		slow.receive(50)
 	})
 }
+
+func TestLimitedQueueKeepsTheNewestEventsOfALink(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNet(t, newGroup(t, "a")).start("n1", func(c *Config) { c.QueueEvents = 32 })
+		c := connect(t, n, "a")
+		var events []proto.Event
+		for _, text := range numbers(100, "%d") {
+			events = append(events, proto.Event{Operation: []byte(DefaultOperation), Encaps: Payload([]byte(text))})
+		}
+		n.config.Hub.Topic("a").DeliverToSink(events, nil)
+		c.expect(numbers(100, "0 a %d")[68:]...)
+	})
+}

@@ -417,3 +417,16 @@ func TestRequestsGrowWithTheRateOfALineThatHasNothingInFlight(t *testing.T) {
 		wantEqual(t, got.bytes, want)
 	}
 }
+
+func TestWindowStartsSmallAndCoversTheShortestRoundTrip(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var l line
+		l.start(maxWindow)
+		wantEqual(t, l.limit, minWindow)
+
+		sent := l.send(1<<20, time.Now())
+		time.Sleep(time.Second)
+		l.answer(sent, peerPipelined, maxWindow)
+		wantEqual(t, l.limit, 3<<20)
+	})
+}
