@@ -40,6 +40,8 @@ func mix(a, b uint64) uint64 {
 
 // hashed is a sharded hash map from MEIDs to integers, with open addressing. Its slots contain no pointers, so the
 // garbage collector does not scan them. A million MEIDs take about 60 MB.
+//
+// Its larger operations are functions, because Go compiles all methods of a generic type in each package that uses a [MEIDMap].
 type hashed[V uint32 | uint64] struct {
 	shards [mapShards]*shard[V]
 	n      int
@@ -86,8 +88,8 @@ func (m *hashed[V]) get(k *meidKey) (V, bool) {
 	return sl.value, !sl.free()
 }
 
-// all yields the keys and values shard by shard, sorted within each shard, so the order depends only on the contents.
-func (m *hashed[V]) all() iter.Seq2[*meidKey, V] {
+// hashedEntries yields the keys and values shard by shard, sorted within each shard, so the order depends only on the contents.
+func hashedEntries[V uint32 | uint64](m *hashed[V]) iter.Seq2[*meidKey, V] {
 	return func(yield func(*meidKey, V) bool) {
 		var sorted []*slot[V]
 		for _, s := range m.shards {
@@ -119,7 +121,7 @@ type hashEdit[V uint32 | uint64] struct {
 	wantSlots int // expected final number of slots per shard
 }
 
-func (m *hashed[V]) edit() *hashEdit[V] {
+func newHashEdit[V uint32 | uint64](m *hashed[V]) *hashEdit[V] {
 	now := *m
 	return &hashEdit[V]{now: &now}
 }

@@ -75,7 +75,7 @@ func (m *MEIDMap) All() iter.Seq2[string, string] {
 		if m == nil {
 			return
 		}
-		for k, id := range m.all() {
+		for k, id := range hashedEntries(&m.hashed) {
 			if !yield(k.String(), m.owners.names[id]) {
 				return
 			}
@@ -136,7 +136,7 @@ func (m *MEIDMap) edit() *mapEdit {
 	}
 	o := m.owners
 	o.counts = slices.Clone(o.counts)
-	return &mapEdit{was: m, hash: m.hashed.edit(), owners: o, digest: m.digest}
+	return &mapEdit{was: m, hash: newHashEdit(&m.hashed), owners: o, digest: m.digest}
 }
 
 // ownerOf returns the owner of an MEID, including the edit's changes so far.
@@ -280,7 +280,7 @@ func (m *MEIDMap) First(limit int, prefix string, owner *string) iter.Seq2[strin
 			return
 		}
 		start := []byte(prefix)
-		for _, s := range m.smallest(min(limit, m.n), func(s *slot[uint32]) bool {
+		for _, s := range smallestSlots(&m.hashed, min(limit, m.n), func(s *slot[uint32]) bool {
 			return bytes.HasPrefix(s.key[:s.key[MaxMEID]], start) && (owner == nil || m.owners.names[s.value] == *owner)
 		}) {
 			if !yield(s.key.String(), m.owners.names[s.value]) {
@@ -290,8 +290,8 @@ func (m *MEIDMap) First(limit int, prefix string, owner *string) iter.Seq2[strin
 	}
 }
 
-// smallest returns the n matching slots with the smallest keys, sorted.
-func (m *hashed[V]) smallest(n int, matches func(*slot[V]) bool) []slot[V] {
+// smallestSlots returns the n matching slots with the smallest keys, sorted.
+func smallestSlots[V uint32 | uint64](m *hashed[V], n int, matches func(*slot[V]) bool) []slot[V] {
 	best, trimmed := make([]slot[V], 0, min(2*n, m.n)), false
 	trim := func() {
 		slices.SortFunc(best, func(a, b slot[V]) int { return a.key.compare(&b.key) })

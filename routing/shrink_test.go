@@ -7,12 +7,12 @@ import (
 
 func TestMapGivesUpTheSlotsOfDeletedMEIDs(t *testing.T) {
 	const all, keepEvery = 50_000, 50
-	filling := new(hashed[uint32]).edit()
+	filling := newHashEdit(new(hashed[uint32]))
 	for i := range all {
 		k := keyOf(strconv.Itoa(i))
 		filling.put(&k, k.hash(), uint32(i))
 	}
-	thinning := filling.now.edit()
+	thinning := newHashEdit(filling.now)
 	for i := range all {
 		if k := keyOf(strconv.Itoa(i)); i%keepEvery != 0 {
 			thinning.drop(&k)

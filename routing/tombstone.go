@@ -93,7 +93,7 @@ func (t *Tombstones) All() iter.Seq2[string, uint64] {
 		if t == nil {
 			return
 		}
-		for k, index := range t.all() {
+		for k, index := range hashedEntries(&t.hashed) {
 			if !yield(k.String(), index) {
 				return
 			}
@@ -112,7 +112,7 @@ func (t *Tombstones) edit() *tombstoneEdit {
 	if t == nil {
 		t = new(Tombstones)
 	}
-	return &tombstoneEdit{was: t, hash: t.hashed.edit(), digest: t.digest}
+	return &tombstoneEdit{was: t, hash: newHashEdit(&t.hashed), digest: t.digest}
 }
 
 func (e *tombstoneEdit) add(meid string, index uint64) {

@@ -60,7 +60,7 @@ func (g *Graph) replaceLink(source *record, was, is *Link) {
 			p.remotes++
 		}
 	}
-	p.links = p.links.replace(g.editor, was, is)
+	p.links = replaceIn(p.links, g.editor, was, is)
 	g.put(p)
 	if oldTarget != newTarget {
 		id := new(p.id)
@@ -73,7 +73,7 @@ func (g *Graph) replaceLink(source *record, was, is *Link) {
 func (g *Graph) replaceSource(target ID, was, is *ID) {
 	if r := g.byID.get(target); r != nil {
 		p := r.parts()
-		p.from = p.from.replace(g.editor, was, is)
+		p.from = replaceIn(p.from, g.editor, was, is)
 		g.put(p)
 	}
 }

@@ -39,6 +39,8 @@ func (l Link) key() listKey {
 }
 
 // list is an immutable list in which finding or changing one element takes logarithmic time. At most one field is set.
+//
+// Its larger operations are functions, because Go compiles all methods of a generic type in each package that uses a [Graph].
 type list[E element] struct {
 	short []E
 	long  *longList[E]
@@ -145,10 +147,10 @@ func (l list[E]) find(key listKey) *E {
 	return nil
 }
 
-// replace returns the list without was and with is. Either may be nil; if neither is, they have the same position.
-func (l list[E]) replace(by *editor, was, is *E) list[E] {
+// replaceIn returns the list without was and with is. Either may be nil; if neither is, they have the same position.
+func replaceIn[E element](l list[E], by *editor, was, is *E) list[E] {
 	if l.long != nil {
-		return list[E]{long: l.long.replace(by, was, is)}
+		return list[E]{long: replaceInLong(l.long, by, was, is)}
 	}
 	next := append(make([]E, 0, len(l.short)+1), l.short...)
 	if was != nil {
@@ -165,7 +167,7 @@ func (l list[E]) replace(by *editor, was, is *E) list[E] {
 	return newList(slices.Clip(next))
 }
 
-func (l *longList[E]) replace(by *editor, was, is *E) *longList[E] {
+func replaceInLong[E element](l *longList[E], by *editor, was, is *E) *longList[E] {
 	t, position := l.trees(), (*cmp.Or(was, is)).position()
 	if !by.owns(t.byPosition.owner) {
 		t.byKey = t.byKey.Copy()
@@ -201,8 +203,8 @@ func (l *longList[E]) replace(by *editor, was, is *E) *longList[E] {
 	}
 }
 
-// since returns the elements of old and of l, in order. It may leave out those that are the same in both.
-func (l list[E]) since(old list[E]) (was, is []E) {
+// changedSince returns the elements of old and of l, in order. It may leave out those that are the same in both.
+func changedSince[E element](l, old list[E]) (was, is []E) {
 	if l.long == nil || old.long == nil {
 		return old.all(), l.all()
 	}
@@ -215,10 +217,10 @@ func (l list[E]) since(old list[E]) (was, is []E) {
 	}
 	slices.Sort(edited)
 	edited = slices.Compact(edited)
-	return old.long.at(edited), l.long.at(edited)
+	return elementsAt(old.long, edited), elementsAt(l.long, edited)
 }
 
-func (l *longList[E]) at(positions []uint64) (found []E) {
+func elementsAt[E element](l *longList[E], positions []uint64) (found []E) {
 	for _, p := range positions {
 		if e, exists := l.trees().byPosition.get(p).(*E); exists {
 			found = append(found, *e)

@@ -25,19 +25,19 @@ func TestListMatchesASliceWhileItGrowsAndShrinks(t *testing.T) {
 		case (old != nil) != (i >= 0), old != nil && *old != model[i]:
 			t.Fatalf("step %d: found %v, want element %d", step, old, i)
 		case old != nil && shrinking:
-			l, model = l.replace(nil, old, nil), slices.Delete(model, i, i+1)
+			l, model = replaceIn(l, nil, old, nil), slices.Delete(model, i, i+1)
 		case old != nil:
 			link.Serial = old.Serial
-			l, model[i] = l.replace(nil, old, &link), link
+			l, model[i] = replaceIn(l, nil, old, &link), link
 		case !shrinking:
-			l, model = l.replace(nil, nil, &link), append(model, link)
+			l, model = replaceIn(l, nil, nil, &link), append(model, link)
 		}
 		if l.long != nil && l.long.last.count > l.len() {
 			t.Fatalf("step %d: the journal is longer than the list", step)
 		}
 		versions, models = append(versions, l), append(models, model)
 		earlier := max(0, step-random.IntN(20))
-		was, is := l.since(versions[earlier])
+		was, is := changedSince(l, versions[earlier])
 		if !slices.Equal(missingFrom(is, was), missingFrom(model, models[earlier])) ||
 			!slices.Equal(missingFrom(was, is), missingFrom(models[earlier], model)) {
 			t.Fatalf("step %d: wrong difference from step %d", step, earlier)

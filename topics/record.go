@@ -79,7 +79,7 @@ func (g *Graph) Difference(old *Graph, name string) (was, is *Topic) {
 		return a.topic(), b.topic()
 	}
 	was, is = &Topic{ID: a.short.ID, Name: name}, &Topic{ID: a.short.ID, Name: name}
-	was.Links, is.Links = b.parts().links.since(a.parts().links)
-	was.Subscriptions, is.Subscriptions = b.parts().subscriptions.since(a.parts().subscriptions)
+	was.Links, is.Links = changedSince(b.parts().links, a.parts().links)
+	was.Subscriptions, is.Subscriptions = changedSince(b.parts().subscriptions, a.parts().subscriptions)
 	return was, is
 }

@@ -22,7 +22,7 @@ func (g *Graph) Subscribe(topic string, s Subscription) (*Graph, uint64, error) 
 	s.Serial = g.serial + 1
 	s.TakenOver = 0
 	s.QoS = canonicalQoS(s.QoS)
-	p.subscriptions = p.subscriptions.replace(g.editor, nil, &s)
+	p.subscriptions = replaceIn(p.subscriptions, g.editor, nil, &s)
 	next := new(*g)
 	next.put(p)
 	next.serial++
@@ -38,7 +38,7 @@ func (g *Graph) WithSubscription(topic string, s Subscription) *Graph {
 	s.Serial = old.Serial
 	s.QoS = canonicalQoS(s.QoS)
 	next.digest = next.digest.sub(hashSubscription(&r.short, old)).add(hashSubscription(&r.short, &s))
-	p.subscriptions = p.subscriptions.replace(g.editor, old, &s)
+	p.subscriptions = replaceIn(p.subscriptions, g.editor, old, &s)
 	next.put(p)
 	return next
 }
@@ -56,7 +56,7 @@ func (g *Graph) Unsubscribe(topic string, id Identity, serial uint64) (*Graph, b
 		return g, false, nil
 	}
 	p, next := r.parts(), new(*g)
-	p.subscriptions = p.subscriptions.replace(g.editor, s, nil)
+	p.subscriptions = replaceIn(p.subscriptions, g.editor, s, nil)
 	next.put(p)
 	next.digest = next.digest.sub(hashSubscription(&r.short, s))
 	return next, true, nil
