@@ -57,7 +57,7 @@ func (s *topicService) create(ctx context.Context, r *http.Request, req api.NewT
 	if err != nil {
 		return api.Topic{}, err
 	}
-	return api.Topic{Name: req.Name, ID: uint64(result.Topic), Policy: policyValue(s.replica.View().PolicyOf(req.Name))}, nil
+	return api.Topic{Name: req.Name, ID: uint64(result.Topic), Policy: PolicyToAPI(s.replica.View().PolicyOf(req.Name))}, nil
 }
 
 // createEach creates topics in order until one fails.
@@ -109,7 +109,7 @@ func (p *replica) checkTopic(ctx context.Context, name string) error {
 }
 
 func topicValue(v *fsm.View, t *topics.Topic) api.Topic {
-	return api.Topic{Name: t.Name, ID: uint64(t.ID), Policy: policyValue(v.PolicyOf(t.Name))}
+	return api.Topic{Name: t.Name, ID: uint64(t.ID), Policy: PolicyToAPI(v.PolicyOf(t.Name))}
 }
 
 func topicValues(v *fsm.View) []api.Topic {

@@ -16,6 +16,7 @@ import (
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/fsm"
 	"floe/topics/subject"
+	"floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -75,7 +76,7 @@ func runPolicyRemove(ctx context.Context, s *command.Session, c *command.Call) e
 func policyOf(ctx context.Context, s *command.Session, pattern string) (fsm.Policy, error) {
 	all, err := s.Client.Policies(ctx)
 	if i := slices.IndexFunc(all, func(p api.Policy) bool { return p.Pattern == pattern }); i >= 0 {
-		return policyFrom(all[i]), nil
+		return http.PolicyFromAPI(all[i]), nil
 	}
 	return fsm.Policy{}, err
 }
@@ -111,20 +112,14 @@ func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) erro
 	}
 	var set api.Policy
 	request := func(to *client.Client) (err error) {
-		set, err = to.SetPolicy(ctx, api.Policy{Pattern: p.Pattern, Durable: p.Durable,
-			KeepSeconds: p.Keep.Seconds(), MaxAgeSeconds: p.MaxAge.Seconds(), RetrySeconds: p.Retry.Seconds()})
+		set, err = to.SetPolicy(ctx, http.PolicyToAPI(p))
 		return err
 	}
 	if err := s.RunFlow(c, s.RequestFlow(c, request, policyDiff(old, p)...)); err != nil || c.DryRun() {
 		return err
 	}
-	reportPolicy(ctx, s, old, policyFrom(set))
+	reportPolicy(ctx, s, old, http.PolicyFromAPI(set))
 	return s.Print(set, func() {})
-}
-
-func policyFrom(p api.Policy) fsm.Policy {
-	return fsm.Policy{Pattern: p.Pattern, Durable: p.Durable,
-		Keep: policyDuration(p.KeepSeconds), MaxAge: policyDuration(p.MaxAgeSeconds), Retry: policyDuration(p.RetrySeconds)}
 }
 
 // reportPolicy describes a change of a policy on stderr. old is zero if the pattern had none.
@@ -190,13 +185,9 @@ func runPolicyList(ctx context.Context, s *command.Session, _ *command.Call) err
 	})
 }
 
-func policyDuration(seconds float64) time.Duration {
-	return time.Duration(math.Round(seconds * float64(time.Second)))
-}
-
 func policyTime(seconds float64) string {
 	if seconds == 0 {
 		return "-"
 	}
-	return flagvalue.ShortDuration(policyDuration(seconds))
+	return flagvalue.ShortDuration(time.Duration(math.Round(seconds * float64(time.Second))))
 }
