@@ -11,7 +11,8 @@
 //	                                  -> Lose     possibly executed, or refused
 //	                                  -> Fail     the attempt failed: back off, or remove the receiver
 //
-// Delivery is at most once: an event that may have been executed is counted as dropped and never sent again.
+// On an ordinary topic, delivery is at most once: an event that may have been executed is counted as dropped and never sent
+// again. On a durable topic it is at least once: an event is synced first, and sent again until its receiver has replied.
 //
 // All queues of a node share a memory [Budget] and overflow to its spool on disk. A failing receiver is in an [Outage]:
 // its backlog is kept and retried with backoff. When its retries are used up, it is removed from the replicated state.

@@ -219,6 +219,29 @@ func TestTopicOverItsShareRefusesAloneAndItsAdviceKeepsThePolicy(t *testing.T) {
 	})
 }
 
+func TestTopicOverItsShareRefusesOnlyTheEventsThatALinkCarriesToIt(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.create("all")
+		run.g.create("cheap")
+		run.g.link("all", "a", 0)
+		run.g.link("cheap", "a", 1)
+		run.g.subscribe("cheap", "s")
+		run.g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "*", Durable: true}})
+		publish := func(topic string) error {
+			ev := event(string(make([]byte, 20_000)), map[string]string{"cost": "5"})
+			return run.Topic(topic).PublishAndConfirm(t.Context(), ev)
+		}
+		for publish("a") == nil {
+		}
+		if publish("all") == nil {
+			t.Error("a link of cost 0 has carried an event to the full topic")
+		}
+		if err := publish("cheap"); err != nil {
+			t.Errorf("an event that the link filters was refused: %v", err)
+		}
+	})
+}
+
 func TestRejectedEventWaitsForTheOthersInFlightAndIsThenSentAlone(t *testing.T) {
 	for _, last := range []func(*Receiver, *Event){
 		(*Receiver).DoneWith, func(r *Receiver, ev *Event) { r.Drop(ev, TooLarge) }, func(r *Receiver, ev *Event) { r.Return([]*Event{ev}) },

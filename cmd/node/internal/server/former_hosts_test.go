@@ -5,9 +5,11 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"floe/cluster"
+	"floe/scripts/floetest"
 	"floe/transport/wire"
 )
 
@@ -45,5 +47,47 @@ func TestFormerHostMayOnlyLearnItsFateAndHandOver(t *testing.T) {
 				t.Errorf("%s from %s: the code is %q", method, from, refusal.ErrorCode())
 			}
 		}
+	}
+}
+
+// onlyFormerHosts takes every host for that of a former member.
+type onlyFormerHosts struct{ Hosts }
+
+func (onlyFormerHosts) Former(netip.Addr) bool { return true }
+
+func TestPeerPortOfAReplicaFiltersTheCallsOfFormerHosts(t *testing.T) {
+	for hosts, wantServed := range map[Hosts]bool{nil: true, onlyFormerHosts{}: false} {
+		port, err := wire.Listen(wire.Config{Bind: "127.0.0.1:0"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { port.Shutdown(t.Context()) })
+		n := &Node{port: port, options: &options{replicaHosts: hosts}}
+		network := n.network()
+		network.Server.Serve(func(context.Context, net.Addr, string, []byte) ([]byte, error) { return nil, nil })
+
+		if _, err := network.Caller.Call(t.Context(), network.Address, "cluster.hello", nil); err != nil {
+			t.Errorf("%T: hello: %v", hosts, err)
+		}
+		if _, err := network.Caller.Call(t.Context(), network.Address, "cluster.join", nil); (err == nil) != wantServed {
+			t.Errorf("%T: join: %v", hosts, err)
+		}
+	}
+}
+
+func TestNodeServesEachCallThatIsOpenToFormerHosts(t *testing.T) {
+	n := runSingleNode(t, map[string]string{"peer": ":0", "http": ":0"})
+	floetest.Eventually(t, floetest.Patience, n.cluster.Ready)
+	serves := func(method string) bool {
+		_, err := n.cluster.Call(t.Context(), n.cluster.ID(), method, nil)
+		return !errors.Is(err, &cluster.Refused{Code: cluster.CodeUnknownMethod})
+	}
+	for _, method := range slices.Concat(fateCalls, formerMemberCalls()) {
+		if !serves(method) {
+			t.Errorf("no handler has the name %s", method)
+		}
+	}
+	if serves("cluster.mistyped") {
+		t.Error("the test takes any name for served")
 	}
 }

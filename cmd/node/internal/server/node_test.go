@@ -15,9 +15,10 @@ import (
 	"floe/transport/standing"
 )
 
-func TestNodeStartsFromAConfig(t *testing.T) {
+// runSingleNode runs a node with these listeners until the test ends.
+func runSingleNode(t *testing.T, listen map[string]string) *Node {
 	n, err := New(Config{
-		DataDir: t.TempDir(), Bind: "127.0.0.1", Listen: map[string]string{"peer": ":0", "http": ":0"},
+		DataDir: t.TempDir(), Bind: "127.0.0.1", Listen: listen,
 		ClusterConfig: ClusterConfig{Timing: "lan"}, StopTimeout: 10 * time.Second, LogOutput: io.Discard,
 	})
 	if err != nil {
@@ -31,6 +32,11 @@ func TestNodeStartsFromAConfig(t *testing.T) {
 			t.Error(err)
 		}
 	})
+	return n
+}
+
+func TestNodeStartsFromAConfig(t *testing.T) {
+	n := runSingleNode(t, map[string]string{"peer": ":0", "http": ":0"})
 	floetest.Eventually(t, floetest.Patience, func() error {
 		resp, err := http.Post("http://"+n.Info().HTTP+"/v1/topics", "application/json", strings.NewReader(`{"name":"A"}`))
 		if err != nil {

@@ -1,8 +1,14 @@
 package server
 
 import (
+	"fmt"
 	"slices"
 	"testing"
+
+	"floe/fsm"
+	"floe/routing/derive"
+	"floe/scripts/floetest"
+	"floe/scripts/rmrapp"
 )
 
 func TestAppThatTheLeaderReportsIsNotRepeated(t *testing.T) {
@@ -19,5 +25,42 @@ func TestAppThatTheLeaderReportsIsNotRepeated(t *testing.T) {
 		if got := withoutRepeatedApps(c.problems); !slices.Equal(got, c.want) {
 			t.Errorf("%q became %q, want %q", c.problems, got, c.want)
 		}
+	}
+}
+
+func TestProberAndManagerReportAStoppedAppOnce(t *testing.T) {
+	t.Parallel()
+	n := runSingleNode(t, map[string]string{"peer": ":0", "http": ":0", "rtg": ":0"})
+	app, err := rmrapp.Start(rmrapp.Config{RouteManager: n.listening["rtg"]})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer app.Close()
+	register := fsm.ChangeFacts{Changes: []derive.Change{
+		{Kind: derive.PutE2T, E2T: app.ID()},
+		{Kind: derive.Subscribe, SubID: 1, Endpoint: app.ID()},
+	}}
+	floetest.Eventually(t, floetest.Patience, func() error {
+		if _, err := n.cluster.Propose(t.Context(), register, "test"); err != nil {
+			return err
+		}
+		if a, _ := n.cluster.View().App(app.ID()); a.Acked == 0 {
+			return fmt.Errorf("the application has no table: %+v", a)
+		}
+		return nil
+	})
+
+	app.Close()
+	var ofProber, ofManager []string
+	floetest.Eventually(t, floetest.Patience, func() error {
+		ofProber = n.prober.ReceiverProblems()
+		ofManager = n.manager.Problems()
+		if len(ofProber) == 0 || len(ofManager) == 0 {
+			return fmt.Errorf("the problems are %q and %q", ofProber, ofManager)
+		}
+		return nil
+	})
+	if got := withoutRepeatedApps(slices.Concat(ofManager, ofProber)); !slices.Equal(got, ofProber) {
+		t.Errorf("got %q, want only %q", got, ofProber)
 	}
 }
