@@ -4,9 +4,9 @@ import (
 	"context"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery"
 )
 
@@ -24,7 +24,7 @@ func TestSubscriberIsAbsentIfItsPingFailsOrTimesOutWhileDeliveriesFail(t *testin
 		"new identity":    {ping: &delivery.Failure{Class: delivery.Hard, Err: syscall.ENOENT}, absent: true},
 		"other transport": {ping: &delivery.Failure{Class: delivery.Unsupported, Err: syscall.ENOTSUP}},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtual.Test(t, func(t *testing.T) {
 			request, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			ping := func(ctx context.Context) *delivery.Failure {
