@@ -47,6 +47,9 @@ func TestDisplacedMajorityIsReportedAndCanBeRecoveredAfterItHasJoined(t *testing
 			if !reportsProblem(old, "To undo the recovery") {
 				t.Errorf("%s reports %q", old.Name, old.Problems())
 			}
+			if found := old.Findings(); !found.Has(finding.Membership) {
+				t.Errorf("%s has the findings %q, want the code membership", old.Name, found)
+			}
 			must(t, old.Join(t.Context(), n.Address, "test"))
 			if dirs := statesSetAside(old); len(dirs) != 1 {
 				t.Fatalf("%s has set aside %q, want one directory", old.Name, dirs)

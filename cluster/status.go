@@ -211,7 +211,8 @@ func (n *Node) recordedFindings() finding.List {
 	var all finding.List
 	for _, key := range slices.Sorted(maps.Keys(texts)) {
 		code := finding.Node
-		if key == "displaced" || key == "recovered" {
+		removedByRecovery := key == "idle" && n.member.DisplacedBy() != ""
+		if key == "displaced" || key == "recovered" || removedByRecovery {
 			code = finding.Membership
 		}
 		all.Add(code, texts[key])
