@@ -147,5 +147,5 @@ func (n *Node) restoreProblems() []string {
 	}
 	return []string{"this restored node is alone, but the backup's cluster had several nodes; start the others, and connect " +
 		"all to one of them with floe join. If it is meant to run alone, its first change ends this report. If the old cluster " +
-		"still runs, run floe remove for this node there, start it with an empty data directory, and run floe join"}
+		"still runs, run floe remove for this node there, and start it with an empty data directory and --join"}
 }
