@@ -210,9 +210,10 @@ func (p *Prober) probeAll(ctx context.Context) time.Duration {
 	if !p.config.Group.View().Distribution.Copy {
 		members = p.updateMembers().endpoints
 	}
-	receivers := p.currentReceivers().all
-	p.observer.Round(ctx, p.config.Timeout, members, receivers...)
-	return minRound(len(members) + len(receivers))
+	receivers := p.currentReceivers()
+	p.probeE2TsIfInDoubt(ctx, receivers)
+	p.observer.Round(ctx, p.config.Timeout, members, receivers.all...)
+	return minRound(len(members) + len(receivers.all))
 }
 
 // minRound returns how long a round must take under the rate limit.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"floe/cluster/wake"
@@ -70,6 +71,24 @@ func (p *Prober) silentReceivers(now time.Time) (silent []string) {
 		}
 	}
 	return silent
+}
+
+// probeE2TsIfInDoubt probes the E2Ts, even the connected ones, while a receiver is about to count as silent. After a cut, the
+// held connections end up to a second apart, so silentReceivers could otherwise find an xApp silent before the E2Ts.
+// A connected E2T that has failed this probe is in doubt itself, and is probed until it responds.
+func (p *Prober) probeE2TsIfInDoubt(ctx context.Context, r receivers) {
+	isInDoubt := func(endpoint string) bool {
+		state := p.observer.State(endpoint)
+		return state.Last == reach.Silent && !state.Silent()
+	}
+	if !slices.ContainsFunc(r.all, isInDoubt) {
+		return
+	}
+	var probing sync.WaitGroup
+	for _, e2t := range r.e2ts {
+		probing.Go(func() { p.observer.Reaches(ctx, p.config.Timeout, e2t) })
+	}
+	probing.Wait()
 }
 
 // probeForStatus is the round of a node without Config.Looks. Only the leader probes, and only the receivers that have

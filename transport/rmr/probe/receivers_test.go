@@ -252,6 +252,7 @@ func TestConnectionToAReceiverIsKeptUntilStandby(t *testing.T) {
 type cutRIC struct {
 	*testRIC
 	unreachable sync.Map // by endpoint, the error of a probe
+	opened      sync.Map // by connection, its endpoint
 }
 
 func startCutRIC(t *testing.T) *cutRIC {
@@ -263,7 +264,11 @@ func startCutRIC(t *testing.T) *cutRIC {
 			if err, fails := g.unreachable.Load(endpoint); fails {
 				return nil, err.(error)
 			}
-			return dial(ctx, network, endpoint)
+			conn, err := dial(ctx, network, endpoint)
+			if err == nil {
+				g.opened.Store(conn, endpoint)
+			}
+			return conn, err
 		}
 	}
 	g.start(t)
@@ -271,11 +276,17 @@ func startCutRIC(t *testing.T) *cutRIC {
 	return g
 }
 
-func (g *cutRIC) cut(err error, endpoints ...string) {
+// failProbes fails new connections to the endpoints, and leaves the open connections alone.
+func (g *cutRIC) failProbes(err error, endpoints ...string) {
 	for _, endpoint := range endpoints {
 		g.unreachable.Store(endpoint, &net.OpError{Op: "dial", Err: err})
-		for _, id := range allNodes {
-			conn, _ := g.accepted.Load(id + " " + endpoint)
+	}
+}
+
+func (g *cutRIC) cut(err error, endpoints ...string) {
+	g.failProbes(err, endpoints...)
+	for conn, endpoint := range g.opened.Range {
+		if slices.Contains(endpoints, endpoint.(string)) {
 			conn.(net.Conn).Close()
 		}
 	}
@@ -311,6 +322,33 @@ func TestSilentXAppIsWithdrawnWhileTheHostOfAnyE2TResponds(t *testing.T) {
 		g.expectRoutes(t, time.Minute, withoutACopy)
 		g.cut(syscall.EHOSTUNREACH, "f:1")
 		g.expectRoutes(t, 2*time.Second, allCopies)
+		g.unreachable.Delete("e:1")
+		g.expectRoutes(t, reportTTL+2*time.Second, withoutACopy)
+	})
+}
+
+// The keep-alives of the held connections are not in step, so after a cut those connections end up to a second apart.
+func TestNodesThatAreCutOffWithdrawNothingIfAnXAppsConnectionEndsFirst(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := startCutRIC(t)
+		before := g.View().TableVersion()
+		g.failProbes(syscall.EHOSTUNREACH, "e:1", "f:1")
+		g.cut(syscall.EHOSTUNREACH, "a:1")
+		time.Sleep(1500 * time.Millisecond)
+		g.cut(syscall.EHOSTUNREACH, "b:1", "e:1", "f:1")
+		time.Sleep(time.Minute)
+		if got := g.View().TableVersion(); got != before {
+			t.Errorf("the table went from version %d to %d", before, got)
+		}
+	})
+}
+
+func TestSilentXAppIsWithdrawnOnceAConnectedE2TRespondsAgain(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := startCutRIC(t)
+		g.failProbes(syscall.EHOSTUNREACH, "e:1", "f:1")
+		g.cut(syscall.EHOSTUNREACH, "a:1")
+		g.expectRoutes(t, time.Minute, allCopies)
 		g.unreachable.Delete("e:1")
 		g.expectRoutes(t, reportTTL+2*time.Second, withoutACopy)
 	})
