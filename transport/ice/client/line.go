@@ -51,6 +51,9 @@ type line struct {
 
 	answered     throughput
 	shortestTrip time.Duration
+	// carried is the most bytes in flight that the line has answered within windowTime, since it last needed longer.
+	// It keeps the window open between bursts, when little is answered only because little is sent.
+	carried int
 
 	waiting   linkQueue // the links that found the line closed
 	quiet     linkQueue // the quiet links that have something to send
@@ -77,8 +80,9 @@ type turn struct {
 
 // departure describes a request that was sent.
 type departure struct {
-	at    time.Time
-	bytes int
+	at       time.Time
+	bytes    int
+	inFlight int // on the line, including this request
 }
 
 // start prepares a new line, whose window is at most limit.
@@ -90,7 +94,7 @@ func (l *line) start(limit int) {
 // window returns the bytes in flight that the recent replies justify.
 func (l *line) window() int {
 	bytes := float64(l.answered.bytes) * (windowTime + l.shortestTrip).Seconds()
-	return int(min(max(bytes, minWindow), maxWindow))
+	return int(min(max(bytes, float64(l.carried), minWindow), maxWindow))
 }
 
 // open reports whether a request may be sent. It may then exceed the limit, so that an event of any size gets its turn.
@@ -157,7 +161,7 @@ func (l *line) send(bytes int, now time.Time) departure {
 	}
 	l.inFlight += bytes
 	l.sizes = append(l.sizes, bytes)
-	return departure{now, bytes}
+	return departure{now, bytes, l.inFlight}
 }
 
 // answer records a reply, and reports whether a waiting link may send now.
@@ -170,6 +174,11 @@ func (l *line) answer(d departure, peer peerKind, limit int) bool {
 	l.trip = l.owedAt.Sub(d.at)
 	l.shortestTrip = min(l.shortestTrip, l.trip)
 	l.answered.add(monotime.Of(l.owedAt), d.bytes)
+	if l.trip > windowTime {
+		l.carried = 0
+	} else {
+		l.carried = max(l.carried, d.inFlight)
+	}
 	l.limit = min(limit, l.window())
 	if peer != peerUnknown {
 		l.peer = peer

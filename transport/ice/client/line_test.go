@@ -430,3 +430,31 @@ func TestWindowStartsSmallAndCoversTheShortestRoundTrip(t *testing.T) {
 		wantEqual(t, l.limit, 3<<20)
 	})
 }
+
+func TestWindowKeepsWhatABurstNeededUntilAReplyIsSlow(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const request = 128 << 10
+		var l line
+		l.start(maxWindow)
+		exchange := func(trip time.Duration, sizes ...int) {
+			var sent []departure
+			for _, size := range sizes {
+				sent = append(sent, l.send(size, time.Now()))
+			}
+			time.Sleep(trip)
+			for _, d := range sent {
+				l.answer(d, peerPipelined, maxWindow)
+			}
+		}
+
+		exchange(oceanTrip, request, request, request)
+		time.Sleep(time.Minute)
+		exchange(oceanTrip, 100)
+		wantEqual(t, l.limit, 3*request)
+
+		exchange(windowTime+time.Second, request, request, request, request)
+		time.Sleep(time.Minute)
+		exchange(oceanTrip, 100)
+		wantEqual(t, l.limit, minWindow)
+	})
+}
