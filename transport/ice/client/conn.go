@@ -50,6 +50,7 @@ type conn struct {
 	servesSubscribers atomic.Bool  // set once a subscriber has attached
 	blockedSince      atomic.Int64 // when the current write or the wait for the peer's close began, or 0
 	stalled           atomic.Bool  // set if that has made no progress for its timeout
+	hasRepeated       atomic.Bool  // set once Retry has given up on a request, which the process may still be working on
 	probing           atomic.Bool  // set while a probe is in flight
 	lastProbe         atomic.Int64 // when the last probe began
 	lastGreeting      atomic.Int64 // when the process last accepted a connection
@@ -337,7 +338,7 @@ func (c *conn) check(now time.Time) {
 	}
 	c.unacked.refresh()
 	idle := since(&c.lastUse)
-	if c.unacked.used() { // Ice sends heartbeats while it is still processing oneway events
+	if c.unacked.used() || c.hasRepeated.Load() { // Ice sends heartbeats while it processes events that no sender waits for
 		idle = min(idle, since(&c.lastRead))
 	}
 	if idle > config.IdleTimeout && c.drained() && c.unacked.empty() {

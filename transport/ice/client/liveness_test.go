@@ -295,6 +295,27 @@ func TestRetryReplacesAConnectionOnlyIfItIsNotRead(t *testing.T) {
 	}
 }
 
+func TestRetryKeepsADurableSubscriberWhoseOnlyThreadWorksUntilItsHeartbeatsEnd(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const keep = 5 * time.Minute
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.group.must(fsm.RaiseVersion{Version: fsm.Version7})
+		p.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "b", Durable: true, Keep: keep, Retry: 5 * time.Second}})
+		subscribed := p.subscribeTwowayToB()
+		p.Topic("b").Publish(event("long"), nil)
+		virtualSleep(time.Second)
+		p.freeze() // no thread is left to greet a new connection
+		p.dispatchFor(2 * keep)
+		p.Topic("b").Publish(event("later"), nil)
+		p.dispatchFor(2 * keep)
+		wantEqual(t, subscribed(), true)
+
+		p.Topic("b").Publish(event("last"), nil)
+		virtualSleep(2 * keep)
+		wantEqual(t, subscribed(), false)
+	})
+}
+
 func TestFrozenOnewaySubscriberIsRemovedAndItsLossReported(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)

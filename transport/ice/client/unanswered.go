@@ -100,6 +100,8 @@ func (s *subscriber) repeatIfHung(c *conn, now int64) {
 		c.fail(errTimeout) // lost rejects the events
 		return
 	}
+	// A process whose only thread is busy greets no new connection, so this one must not close as idle.
+	c.hasRepeated.Store(true)
 	for _, u := range s.outstanding { // the connection stays, since other subscribers may share it
 		c.takePending(u.id)
 		if !u.written {
