@@ -66,6 +66,25 @@ func TestRemedyDependsOnWhetherTheEmptiedMemberIsAReplica(t *testing.T) {
 	})
 }
 
+func TestReplicaThatReportsBeforeItHasRegisteredGetsTheRemedyForReplicas(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		config := w.a.service.config
+		config.IsReplica = func(m fsm.Member) bool { return m.ID == "b" }
+		a := New(config)
+		a.remember(report{Handover: api.Handover{Node: "b", Remaining: 3, Durable: 2}})
+
+		w.view.Members = []fsm.Member{{ID: "a"}}
+		a.remember(report{Handover: api.Handover{Node: "b"}, EmptyRun: "second"})
+		w.view.Members = []fsm.Member{{ID: "a"}, {ID: "b"}}
+
+		want := "node b has returned with an empty directory, and its former one held 3 queued events (2 durable); " +
+			"if that still exists, replay any failed events, drain and stop the replica, swap the two directories, and start it"
+		if got := strings.Join(a.Problems(), "\n"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
 func TestNewestReportCountsAndSilenceMakesItAProblem(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a := w.a.service

@@ -81,21 +81,36 @@ func (s *Service) hasReported(ctx context.Context, node string) bool {
 	return s.latest(node, replies) != nil
 }
 
-// emptiedNote is the status line about a node that returned without its data. Durable events make it a problem.
+// emptiedNote is what a node held before it returned without its data. Durable events make it a problem.
 type emptiedNote struct {
-	text    string
-	durable bool
+	node            string
+	queued, durable int
+}
+
+func (n emptiedNote) String() string {
+	return fmt.Sprintf("node %s has returned with an empty directory, and its former one held %s (%d durable)",
+		n.node, api.Plural(n.queued, "queued event"), n.durable)
 }
 
 // recentlyEmptied returns the notes of the last warningTime, either with or without durable events. s.mu must be held.
 func (s *Service) recentlyEmptied(durable bool) (texts []string) {
 	maps.DeleteFunc(s.emptied, func(_ emptiedNote, at time.Time) bool { return time.Since(at) > warningTime })
 	for note := range s.emptied {
-		if note.durable == durable {
-			texts = append(texts, note.text)
+		if (note.durable > 0) == durable {
+			texts = append(texts, fmt.Sprintf("%s; if that still exists, %s", note, s.remedyForEmptied(note.node)))
 		}
 	}
 	return texts
+}
+
+// remedyForEmptied says how to deliver the events in a node's former directory. It must be chosen when the status is
+// read: the node's first report can arrive before the node has joined again and registered as a replica.
+func (s *Service) remedyForEmptied(node string) string {
+	member, _ := s.config.Cluster.View().Member(node)
+	if s.config.IsReplica(member) {
+		return "replay any failed events, drain and stop the replica, swap the two directories, and start it"
+	}
+	return "remove the node and start it there to hand them over"
 }
 
 // noteEmptied records what a node held before it returned without its data. s.mu must be held.
@@ -103,14 +118,9 @@ func (s *Service) noteEmptied(old *record) {
 	if old.Remaining == 0 || old.NoSpool {
 		return
 	}
-	remedy := "remove the node and start it there to hand them over"
-	if member, _ := s.config.Cluster.View().Member(old.Node); s.config.IsReplica(member) {
-		remedy = "replay any failed events, drain and stop the replica, swap the two directories, and start it"
-	}
-	text := fmt.Sprintf("node %s has returned with an empty directory, and its former one held %s (%d durable); "+
-		"if that still exists, %s", old.Node, api.Plural(old.Remaining, "queued event"), old.Durable, remedy)
-	s.emptied[emptiedNote{text: text, durable: old.Durable > 0}] = time.Now()
-	s.config.Log.Warn("a node has returned without its queued events", "what", text)
+	note := emptiedNote{node: old.Node, queued: old.Remaining, durable: old.Durable}
+	s.emptied[note] = time.Now()
+	s.config.Log.Warn("a node has returned without its queued events", "what", note.String(), "remedy", "see floe status")
 }
 
 // Dismiss ends the problem about a former member on all voters, and reports whether there was one.
