@@ -70,7 +70,7 @@ func Backlogs(run BacklogRun) []Verdict {
 		byNode[r.Node] = append(byNode[r.Node], r)
 	}
 	for _, node := range nodes {
-		topic := newBacklogTopic(node, byNode[node], run.Faults, machine)
+		topic := newBacklogTopic(node, byNode[node], run, machine)
 		for _, name := range run.Subscribers {
 			s := newBacklogSubscriber(topic, name, byNode[node])
 			s.findHandovers()
@@ -123,8 +123,9 @@ type batch struct {
 	ordered bool
 }
 
-func newBacklogTopic(node string, records []BacklogRecord, faults []Fault, machine []Span) *backlogTopic {
-	t := &backlogTopic{node: node, lapses: orderLapses(node, faults), nodeCrashes: crashesOf(node, faults, machine)}
+func newBacklogTopic(node string, records []BacklogRecord, run BacklogRun, machine []Span) *backlogTopic {
+	t := &backlogTopic{node: node, nodeCrashes: crashesOf(node, run.Faults, machine)}
+	t.lapses = orderLapses(node, run.Faults, func(f Fault) bool { return run.mayHoldBacklogOf(node, f) })
 	for _, r := range records {
 		if r.Kind != Accepted && r.Kind != Unconfirmed {
 			continue

@@ -49,16 +49,17 @@ func (s *backlogSubscriber) wasHandedOver(number int) bool {
 const orderPatience = 15 * time.Second
 
 // orderLapses returns the periods in which a node may have stopped holding newer events for those that it handed over:
-// it lost its data directory, it may have lost track of a taker that departed too, a possible taker was replaced, or faults
+// it lost its data directory, it may have lost track of a taker that departed too, its taker was replaced, or faults
 // followed each other for so long that it may have given up on the taker. The spare node of the members workload excuses
-// nothing, because a giver must prefer the long-standing voters.
-func orderLapses(node string, faults []Fault) (lapses []Span) {
+// nothing, because a giver must prefer the long-standing voters. hitsTaker reports whether a fault's node may be the taker.
+func orderLapses(node string, faults []Fault, hitsTaker func(Fault) bool) (lapses []Span) {
 	var outages []Span
 	for _, f := range faults {
 		if forgets := f.has(LosesSpool|OldData|Replaced) || f.Verb == "renew"; forgets && f.affects(node) {
 			lapses = append(lapses, Span{f.Start, f.End})
 		}
-		if hidesNextTaker(f, node, faults) || resumesReplacedProcess(f) {
+		takerResumes := resumesReplacedProcess(f) && hitsTaker(f)
+		if takerResumes || hidesNextTaker(f, node, faults) {
 			lapses = append(lapses, Span{f.Start, f.End})
 		}
 		if away := f.affects(node) && len(f.Nodes) == 1 && f.has(Down|HandsOver); !away && !f.Between {
@@ -87,6 +88,24 @@ func hidesNextTaker(f Fault, giver string, faults []Fault) bool {
 // resumesReplacedProcess reports whether f lets a process run on after an empty node has replaced it. A giver stops waiting
 // once the successor reports no backlog, but the old process delivers its events until it exits.
 func resumesReplacedProcess(f Fault) bool { return f.has(Replaced) && !f.has(OldData) }
+
+// mayHoldBacklogOf reports whether the node that f hit may have held events of the giver's topic, which only a hand-over
+// brings there. Its last status before f decides, unless there is none or a hand-over may have followed it.
+func (run BacklogRun) mayHoldBacklogOf(giver string, f Fault) bool {
+	var last *history.Op
+	for i, o := range run.Ops {
+		if f.affects(o.Node) && reportsQueues(o) && o.End < f.Start {
+			last = &run.Ops[i]
+		}
+	}
+	if last == nil || last.Out.Queues.Subscribers[BacklogTopic+giver] > 0 {
+		return true
+	}
+	unreported := Span{last.Start, f.Start}
+	return slices.ContainsFunc(run.Faults, func(departure Fault) bool {
+		return departure.has(HandsOver) && unreported.overlaps(Span{departure.Start, departure.End})
+	})
+}
 
 // mayBeOvertaken reports whether newer events may have arrived before one that arrived at the given time.
 func (s *backlogSubscriber) mayBeOvertaken(number int, arrival int64) bool {

@@ -196,6 +196,31 @@ func TestHandedOverBacklogMayBeOvertakenIfItsTakerResumesAfterItWasReplaced(t *t
 	}
 }
 
+func TestReplacedProcessExcusesNoReorderingIfItsStatusShowsThatItIsNotTheTaker(t *testing.T) {
+	status := func(node string, second float64, topic string) history.Op {
+		queues := &history.Queues{Subscribers: map[string]int{check.BacklogTopic + topic: 5000}}
+		return history.Op{Node: node, Start: at(second), End: at(second), Out: &history.Value{Owner: "n3", Queues: queues}}
+	}
+	for name, c := range map[string]struct {
+		polls  []history.Op
+		broken bool
+	}{
+		"it holds the backlog":        {[]history.Op{status("n2", 25, "n1")}, false},
+		"it holds only its own":       {[]history.Op{status("n2", 25, "n2"), status("n3", 25, "n1")}, true},
+		"it has passed it on":         {[]history.Op{status("n2", 13, "n1"), status("n2", 25, "n2")}, true},
+		"it reported too early":       {[]history.Op{status("n2", 11, "n2")}, false},
+		"only its successor reported": {[]history.Op{status("n2", 28, "n2")}, false},
+		"only another node reported":  {[]history.Op{status("n3", 25, "n3")}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run := crashRun([]check.BacklogRecord{received(5001, 10_000, 29_000, 30_000), received(1, 5000, 30_000, 31_000)}, nil)
+			run.Faults = []check.Fault{verbAt("churn", "remove", 10, 12, "n1"), faultAt("zombie", "n2", 26_000, 31_000)}
+			run.Ops = c.polls
+			wantBroken(t, check.Backlogs(run)[2], c.broken)
+		})
+	}
+}
+
 func TestBacklogMayBeLostWithTheSpareNodeThatTookIt(t *testing.T) {
 	for function, broken := range map[string]bool{"renew": false, "leave": true} {
 		run := crashRun(nil, nil)

@@ -50,9 +50,9 @@ const transitTime = 5 * time.Second
 
 func newLinkRoute(sender string, halt time.Duration, here, there []string, faults []Fault, machine []Span) linkRoute {
 	r := linkRoute{sender: sender, transit: transitTime + halt}
-	r.lapses = orderLapses(sender, slices.DeleteFunc(slices.Clone(faults), func(f Fault) bool {
-		return !slices.ContainsFunc(here, f.affects)
-	}))
+	local := slices.DeleteFunc(slices.Clone(faults), func(f Fault) bool { return !slices.ContainsFunc(here, f.affects) })
+	// All nodes queue events of the same topics, so their status does not show which of them is the taker.
+	r.lapses = orderLapses(sender, local, func(Fault) bool { return true })
 	delays := nodeCrashes{slowed: slices.Clone(machine)}
 	var atReceivers []Fault
 	for _, f := range faults {

@@ -43,12 +43,17 @@ func newDiskLosses(ops []history.Op, faults []Fault, fanOut int, topics ...strin
 	d := &diskLosses{faults: faults, topics: topics, fanOut: fanOut, polls: map[string][]history.Op{},
 		accounts: map[int64]*diskAccount{}}
 	for _, o := range ops {
-		// A node without a leader may run on an empty directory, or may not have resumed its backlogs.
-		if o.Out != nil && o.Out.Queues != nil && o.Out.Owner != "" {
+		if reportsQueues(o) {
 			d.polls[o.Node] = append(d.polls[o.Node], o)
 		}
 	}
 	return d
+}
+
+// reportsQueues reports whether an operation is a status poll that shows all of its node's queues. A node without a leader
+// may run on an empty directory, or may not have resumed its backlogs.
+func reportsQueues(o history.Op) bool {
+	return o.Out != nil && o.Out.Queues != nil && o.Out.Owner != ""
 }
 
 // add counts a delivery whose event a node had accepted by the given time. hazards holds the periods of the faults at
