@@ -253,6 +253,31 @@ func TestUnsubscribeIgnoresOutdatedSerial(t *testing.T) {
 	}
 }
 
+func TestReplacedSubscriptionKeepsItsSerialAndPosition(t *testing.T) {
+	before := build(t).create("A").subscribe("A", "first").subscribe("A", "second").g
+	want := slices.Clone(before.Topic("A").Subscriptions)
+	want[0].Proxy = []byte("moved")
+
+	after := before.WithSubscription("A", topics.Subscription{Identity: want[0].Identity, Proxy: want[0].Proxy})
+
+	if diff := cmp.Diff(want, after.Topic("A").Subscriptions); diff != "" {
+		t.Error(diff)
+	}
+	if proxy := before.Topic("A").Subscriptions[0].Proxy; proxy != nil {
+		t.Errorf("the original graph has the proxy %q", proxy)
+	}
+}
+
+func TestZeroGraphIsEmpty(t *testing.T) {
+	var g topics.Graph
+	if g.Len() != 0 || g.Topic("A") != nil {
+		t.Errorf("%d topics, and A is %v", g.Len(), g.Topic("A"))
+	}
+	for topic := range g.All() {
+		t.Errorf("it has the topic %v", topic)
+	}
+}
+
 func TestQoSIsCanonical(t *testing.T) {
 	given := []topics.Setting{{Key: "b", Value: "1"}, {Key: "a", Value: "2"}, {Key: "b", Value: "3"}}
 	g, _, err := build(t).create("A").g.Subscribe("A", topics.Subscription{QoS: given})

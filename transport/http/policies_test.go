@@ -39,12 +39,25 @@ func TestPoliciesAreValidatedAndShownWithTheirTopics(t *testing.T) {
 		`404 DELETE /v1/policies?pattern=b`,
 	})
 	for path, want := range map[string]string{
+		"/v1/policies":            `[{"pattern":"*","durable":false,"max_age_seconds":0.3},{"pattern":"a","durable":true,"keep_seconds":3600}]`,
 		"/v1/topics?name=a":       `"policy":{"durable":true,"keep_seconds":3600,"max_age_seconds":0.3}`,
 		"/v1/trace/topic?topic=a": "a: policy --durable --keep 1h --max-age 300ms",
 	} {
 		w := httptest.NewRecorder()
 		if h.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost"+path, nil)); !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s = %s, want %s", path, w.Body, want)
+		}
+	}
+}
+
+func TestPlanOfAPolicyWarnsOnlyIfItShortensKeep(t *testing.T) {
+	h := durableAPI(t, t.TempDir())
+	for keep, warns := range map[string]bool{"60": true, "7200": false} {
+		policy := `{"pattern":"a","durable":true,"keep_seconds":` + keep + `}`
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequest("POST", "http://localhost/v1/policies/plan", strings.NewReader(policy)))
+		if w.Code != http.StatusOK || strings.Contains(w.Body.String(), "shortens --keep") != warns {
+			t.Errorf("plan of %s: %d %s", policy, w.Code, w.Body)
 		}
 	}
 }
