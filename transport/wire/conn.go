@@ -20,13 +20,28 @@ type conn struct {
 	err     error
 }
 
-// Close closes the connection and removes it from its set. Later calls return the first call's error.
+// Close closes the connection without blocking, and removes it from its set. Later calls return the first call's error.
 func (c *conn) Close() error {
 	c.once.Do(func() {
-		c.err = c.Conn.Close()
+		c.err = closeAtOnce(c.Conn)
 		c.release()
 	})
 	return c.err
+}
+
+// layered is a connection that runs over another one, as TLS does.
+type layered interface{ NetConn() net.Conn }
+
+// closeAtOnce closes nc, beginning with the connection below TLS. Closing TLS first would write an alert. If the peer is dead,
+// that write waits for the send window, and a concurrent write extends its deadline to the send timeout.
+func closeAtOnce(nc net.Conn) error {
+	secure, ok := nc.(layered)
+	if !ok {
+		return nc.Close()
+	}
+	err := secure.NetConn().Close()
+	_ = nc.Close() // fails, because its socket is closed
+	return err
 }
 
 // isForeign reports whether the peer belongs to another cluster.

@@ -2,12 +2,15 @@ package wire
 
 import (
 	"context"
+	"errors"
 	"net"
 	"syscall"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"floe/transport/socket"
 )
 
 func TestKernelReportsTheRoundTripTime(t *testing.T) {
@@ -54,5 +57,41 @@ func TestKernelTimeoutOfAStreamIsTheSendTimeout(t *testing.T) {
 		if want := int(opts.SendTimeout.Milliseconds()); got != want || err != nil {
 			t.Errorf("TCP_USER_TIMEOUT at %s = %d ms, %v, want %d", nc.LocalAddr(), got, err, want)
 		}
+	}
+}
+
+func TestWriterStopsWaitingForTheWindowOfAResetConnection(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	c, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	peer, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer peer.Close()
+	w := newWindowed(c, c.(tcpConn), true)
+	for unacked := 0; unacked < windowFirst; { // the peer reads nothing, so its buffer fills
+		if _, err := socket.Wrap(c).Push(net.Buffers{make([]byte, windowMax)}); err != nil {
+			t.Fatal(err)
+		}
+		unacked, _ = w.kernel.Unacked()
+	}
+	if w.hasEnded() {
+		t.Error("a stalled connection counts as ended")
+	}
+
+	peer.Close() // with unread data, so that it resets the connection
+	w.SetWriteDeadline(time.Now().Add(DefaultSendTimeout))
+	_, err = w.Write([]byte("x"))
+
+	if !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("got %v, want a reset", err)
 	}
 }

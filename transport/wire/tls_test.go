@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"io"
 	"math/big"
 	"net"
 	"strings"
@@ -68,6 +69,33 @@ func TestCallsAndStreamsOverTLS(t *testing.T) {
 		}
 		if err := s.Close(); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestClosingATLSConnectionDoesNotWaitForThePeer(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		opts := overTLS(t)
+		near, far := net.Pipe() // a write blocks until it is read
+		defer far.Close()
+		peer := opts.WrapDialled(far, "127.0.0.1:1")
+		go peer.Write([]byte("x"))
+		accepted := opts.WrapAccepted(near).(*tls.Conn)
+		go peer.Read(make([]byte, 1)) // takes the session ticket, and then one byte
+		if _, err := accepted.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := accepted.Write([]byte("y")); err != nil {
+			t.Fatal(err)
+		}
+		c, _ := new(connSet).add(accepted, nil)
+
+		start := time.Now()
+		err := c.Close()
+
+		wantElapsed(t, start, 0)
+		if _, readErr := peer.Read(make([]byte, 1)); err != nil || readErr != io.EOF {
+			t.Errorf("Close returned %v, and the peer read %v, want EOF", err, readErr)
 		}
 	})
 }

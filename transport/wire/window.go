@@ -127,8 +127,8 @@ func (c *windowed) Write(b []byte) (int, error) {
 	}
 }
 
-// await waits until the window has space, and returns the number of bytes that may be written. After the deadline or
-// Close, it returns windowMax so that the write reports the error.
+// await waits until the window has space, and returns the number of bytes that may be written. After the deadline,
+// Close or the end of the connection, it returns windowMax so that the write reports the error.
 func (c *windowed) await() int {
 	backoff := wake.Backoff{Min: pollMin, Max: pollMax}
 	for {
@@ -143,8 +143,18 @@ func (c *windowed) await() int {
 		if d := c.deadline.Load(); d != 0 && monotime.Now() > d {
 			return windowMax
 		}
-		time.Sleep(backoff.Next())
+		pause := backoff.Next()
+		if pause > pollMax/2 && c.hasEnded() { // most waits are shorter, and spare the system call
+			return windowMax
+		}
+		time.Sleep(pause)
 	}
+}
+
+// hasEnded reports whether the kernel has ended the connection, so that no acknowledgement will arrive.
+func (c *windowed) hasEnded() bool {
+	info, _ := c.kernel.Info() // zero on error
+	return info.Ended
 }
 
 // idleRTT returns the shortest round-trip time of the last few minutes, or 0 if it is unknown.

@@ -27,6 +27,8 @@ type Info struct {
 	MinRTT time.Duration
 	// Unsent is the number of written bytes that still wait for room in the peer's window.
 	Unsent int
+	// Ended is set once a reset or a timeout has ended the connection. Its unacknowledged bytes then stay so.
+	Ended bool
 }
 
 // Of returns the Socket of nc. If nc is not a TCP connection, its methods return an error.

@@ -37,6 +37,7 @@ func (k kernel) Info() (Info, error) {
 		Unsent:      int(raw.Notsent_bytes),
 		SinceAck:    time.Duration(raw.Last_ack_recv) * time.Millisecond,
 		SinceSend:   time.Duration(raw.Last_data_sent) * time.Millisecond,
+		Ended:       raw.State == unix.BPF_TCP_CLOSE,
 	}
 	if raw.Min_rtt != math.MaxUint32 {
 		info.MinRTT = time.Duration(raw.Min_rtt) * time.Microsecond
