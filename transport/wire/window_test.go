@@ -7,6 +7,9 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"floe/scripts/floetest/memnet"
+	"floe/transport/internal/tcpinfo"
 )
 
 // path models a network link by its rate in bytes per second and its idle round-trip time.
@@ -205,4 +208,27 @@ func TestWindowTakesAtOnceOnlyWithFreeSpace(t *testing.T) {
 			t.Errorf("%s: took %d bytes at once, want %d", rtt, unacked, want)
 		}
 	}
+}
+
+// stalledSocket acknowledges nothing, and its connection ends at the given time.
+type stalledSocket struct{ ends time.Time }
+
+func (stalledSocket) Unacked() (int, error) { return windowMax, nil }
+
+func (s stalledSocket) Info() (tcpinfo.Info, error) {
+	return tcpinfo.Info{Ended: !time.Now().Before(s.ends)}, nil
+}
+
+func TestWriterWaitsForAFullWindowUntilItsConnectionEnds(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		start := time.Now()
+		w := &windowed{kernel: stalledSocket{ends: start.Add(time.Second)}}
+		w.storeDeadline(start.Add(DefaultSendTimeout))
+
+		w.await()
+
+		if waited := time.Since(start); waited < time.Second || waited > time.Second+pollMax {
+			t.Errorf("waited %v for a connection that ended after 1s", waited)
+		}
+	})
 }

@@ -316,6 +316,21 @@ func TestRetryKeepsADurableSubscriberWhoseOnlyThreadWorksUntilItsHeartbeatsEnd(t
 	})
 }
 
+func TestHeartbeatsKeepAnIdleConnectionOpenOnlyAfterOnewayEvents(t *testing.T) {
+	for mode, wantCloses := range map[proto.ProxyMode]int{proto.Oneway: 0, proto.Twoway: 1} {
+		memnet.Test(t, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, mode)
+			p.catchUp()
+			p.publish("a")
+			eventually(t, "the event has arrived", func() bool { return len(p.server.executed()) == 1 })
+
+			p.dispatchFor(5 * time.Minute)
+
+			p.server.set(func(s *server) { wantEqual(t, s.closes, wantCloses) })
+		})
+	}
+}
+
 func TestFrozenOnewaySubscriberIsRemovedAndItsLossReported(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)

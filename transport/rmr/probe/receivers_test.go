@@ -353,3 +353,26 @@ func TestSilentXAppIsWithdrawnOnceAConnectedE2TRespondsAgain(t *testing.T) {
 		g.expectRoutes(t, reportTTL+2*time.Second, withoutACopy)
 	})
 }
+
+func TestConnectedE2TIsProbedOnlyWhileAReceiverIsInDoubt(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := startCutRIC(t)
+		wantNoProbe := func(situation string) {
+			t.Helper()
+			g.opened.Clear()
+			time.Sleep(time.Minute)
+			for _, endpoint := range g.opened.Range {
+				t.Fatalf("%s: a node connected to %s again", situation, endpoint)
+			}
+		}
+		g.cut(syscall.EHOSTUNREACH, "a:1")
+		g.expectRoutes(t, reportTTL+2*time.Second, withoutACopy)
+		time.Sleep(reportTTL)
+		wantNoProbe("an xApp is dead")
+
+		g.unreachable.Delete("a:1")
+		g.expectRoutes(t, time.Minute, allCopies)
+		time.Sleep(reportTTL)
+		wantNoProbe("all are healthy")
+	})
+}
