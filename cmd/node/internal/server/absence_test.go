@@ -13,12 +13,14 @@ import (
 func TestSubscriberIsAbsentIfItsPingFailsOrTimesOutWhileDeliveriesFail(t *testing.T) {
 	timeout := &delivery.Failure{Err: context.DeadlineExceeded}
 	for name, c := range map[string]struct {
-		ping            *delivery.Failure
-		failing, absent bool
+		ping                   *delivery.Failure
+		failing, alive, absent bool
 	}{
 		"healthy":         {},
 		"restarted":       {failing: true},
 		"busy":            {ping: timeout},
+		"busy past Retry": {ping: timeout, failing: true, alive: true},
+		"just exited":     {ping: &delivery.Failure{Err: syscall.ECONNREFUSED}, alive: true, absent: true},
 		"frozen":          {ping: timeout, failing: true, absent: true},
 		"exited":          {ping: &delivery.Failure{Err: syscall.ECONNREFUSED}, absent: true},
 		"new identity":    {ping: &delivery.Failure{Class: delivery.Hard, Err: syscall.ENOENT}, absent: true},
@@ -33,9 +35,31 @@ func TestSubscriberIsAbsentIfItsPingFailsOrTimesOutWhileDeliveriesFail(t *testin
 				}
 				return c.ping
 			}
-			err := judgeAbsence(request, ping, func(context.Context) bool { return c.failing })
+			alive := func(ctx context.Context) bool {
+				if !c.alive {
+					<-ctx.Done()
+				}
+				return c.alive
+			}
+			err := judgeAbsence(request, ping, func(context.Context) bool { return c.failing }, alive)
 			if (err != nil) != c.absent || request.Err() != nil {
 				t.Errorf("%s: %v, want absent = %t; the request's error is %v", name, err, c.absent, request.Err())
+			}
+		})
+	}
+}
+
+func TestProcessIsAliveAsSoonAsOneNodeSaysSo(t *testing.T) {
+	for nodes, want := range map[string]bool{"n": false, "y": true, "nnx": false, "???": false, "nny": true, "?y?": true} {
+		virtual.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			alive := isAliveForAnyNode(ctx, probingPeers{nodes: nodes}, nil)
+			if alive != want {
+				t.Errorf("%s: alive = %t, want %t", nodes, alive, want)
+			}
+			if alive && ctx.Err() != nil {
+				t.Errorf("%s: waited for the other nodes", nodes)
 			}
 		})
 	}
