@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"runtime"
 	"strings"
 	"testing"
+	"weak"
 
 	"github.com/spf13/pflag"
 
@@ -94,4 +96,17 @@ func TestNegativeNumbersAreArguments(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", tt.in, got, tt.want)
 		}
 	}
+}
+
+// Tests run thousands of commands in one process.
+func TestFinishedCommandIsGarbageCollected(t *testing.T) {
+	out := new(strings.Builder)
+	kept := weak.Make(out)
+	if code := Run(t.Context(), []string{"version"}, command.Process{Out: out, Err: out, Env: clitest.NoEnv}); code != 0 {
+		t.Fatalf("exit code %d: %s", code, out)
+	}
+	clitest.WaitFor(t, func() bool {
+		runtime.GC()
+		return kept.Value() == nil
+	})
 }

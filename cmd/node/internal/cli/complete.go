@@ -150,6 +150,16 @@ func completeFromNode(c *command.Spec, std command.Process, names nameLister) co
 // uncompletable reports whether a name cannot be offered: the completion protocol needs one printable name per line.
 func uncompletable(name string) bool { return name == "" || api.Printable(name) != name }
 
+// prepareCompletion prepares the command tree for a shell's request. Other command lines skip it, because cobra keeps the
+// completions of flags in a global map, and with them the tree and its output.
+func prepareCompletion(root *cobra.Command, std command.Process) {
+	for _, c := range Commands() {
+		cmd, _, _ := root.Find(strings.Fields(c.Path())) // cannot fail: the tree has every command
+		completeFlags(c, cmd, std)
+	}
+	plainUsage(root)
+}
+
 // completeFlags registers completions for flag values: names, files and fixed choices.
 func completeFlags(c *command.Spec, cmd *cobra.Command, std command.Process) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {

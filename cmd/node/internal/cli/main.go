@@ -36,6 +36,8 @@ func Main(release string) {
 
 // Run runs one command line and returns its exit code.
 func Run(ctx context.Context, args []string, std command.Process) int {
+	std.Commands = Commands
+	std.Version = binaryVersion()
 	root := newRoot(std)
 	if len(args) > 0 && (args[0] == "--version" || args[0] == "-v") {
 		args = args[:1] // the flag overrides a command
@@ -46,7 +48,7 @@ func Run(ctx context.Context, args []string, std command.Process) int {
 	}
 	root.SetArgs(protectNegativeNumbers(root, flagvalue.JoinOptionalValues(inspectAsFile(root, args))))
 	if isCompletionRequest(args) {
-		plainUsage(root)
+		prepareCompletion(root, std)
 	}
 	if err == nil {
 		err = checkHelpTopic(root, args)

@@ -39,8 +39,6 @@ with --on-storage-error=exit, 7 differences with --detailed-exit-code.`
 
 // newRoot builds the cobra command tree.
 func newRoot(std command.Process) *cobra.Command {
-	std.Commands = Commands
-	std.Version = binaryVersion()
 	root := &cobra.Command{
 		Use:           "floe",
 		Short:         "a highly available publish/subscribe broker and route manager",
@@ -97,7 +95,6 @@ func add(parents map[string]*cobra.Command, c *command.Spec, std command.Process
 	c.AddFlags(cmd.Flags(), true)
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return argOrFlagError(c, cmd.Flags(), err) })
 	cmd.ValidArgsFunction = completer(c, std)
-	completeFlags(c, cmd, std)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if c.Name != "start" { // floe start logs these warnings instead
 			node.WarnUnknownEnv(std)
