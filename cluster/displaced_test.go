@@ -44,6 +44,9 @@ func TestDisplacedMajorityIsReportedAndCanBeRecoveredAfterItHasJoined(t *testing
 		time.Sleep(time.Minute)
 		must(t, os.Remove(filepath.Join(majority[0].Config.DataDir, "displaced"))) // v0.6.0 does not write it
 		for _, old := range majority {
+			if !reportsProblem(old, "directory aside, and start that node with --join") { // or it would start a cluster without tokens
+				t.Errorf("a displaced node reports %q", old.Problems())
+			}
 			if !reportsProblem(old, "To undo the recovery") {
 				t.Errorf("%s reports %q", old.Name, old.Problems())
 			}

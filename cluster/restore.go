@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/advice"
 	"floe/cluster/internal/recovery"
 	"floe/cluster/internal/rpc"
 	"floe/cluster/logstore"
@@ -147,5 +148,5 @@ func (n *Node) restoreProblems() []string {
 	}
 	return []string{"this restored node is alone, but the backup's cluster had several nodes; start the others, and connect " +
 		"all to one of them with floe join. If it is meant to run alone, its first change ends this report. If the old cluster " +
-		"still runs, run floe remove for this node there, and start it with an empty data directory and --join"}
+		"still runs, run floe remove for this node there, and start it on an empty data directory " + advice.WithJoin}
 }

@@ -125,7 +125,7 @@ func TestRestoredNodeJoinsOnlyIfNothingIsLost(t *testing.T) {
 		refuses(stranger, kept, "requires a join token")
 		refuses(kept, stranger, "nothing was changed")
 
-		if !reportsProblem(changed, "empty data directory and --join") { // without the flag, it would start a cluster without tokens
+		if !reportsProblem(changed, "empty data directory with --join (and --join-token-file") { // without the flag, it would start a cluster without tokens
 			t.Errorf("a restored node that is alone reports %q", changed.Problems())
 		}
 		mustPropose(t, changed, create("new"))

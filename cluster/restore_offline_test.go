@@ -78,7 +78,8 @@ func TestRestoredNodeDoesNotJoinAnotherState(t *testing.T) {
 		restoreStopped(t, n, c.Nodes[0].View())
 		n.Start()
 		time.Sleep(time.Minute)
-		if problems := fmt.Sprint(n.Status(t.Context()).Problems); !strings.Contains(problems, "has another state") {
+		problems := fmt.Sprint(n.Status(t.Context()).Problems)
+		if !strings.Contains(problems, "has another state") || !strings.Contains(problems, "empty data directory with --join") {
 			t.Errorf("the node is %s, with the problems %s", n.Identity().State, problems)
 		}
 	})

@@ -5,6 +5,10 @@ package advice
 // suggest deleting it.
 const MoveAside = "move this directory aside and keep it (it may hold changes or undelivered events that no other node has)"
 
+// WithJoin is how a node starts once its data is gone. Without --join, it would bootstrap a new cluster, which
+// has no tokens or grants and so serves any client.
+const WithJoin = "with --join (and --join-token-file, if the cluster has TLS or tokens)"
+
 // Replace says how to replace a node whose data directory cannot be used.
 func Replace(id string) string {
 	return "if the other nodes have a leader, run `floe remove " + id + "` there, " + MoveAside + ", and start with --join"
@@ -13,5 +17,6 @@ func Replace(id string) string {
 // UndoRecovery says how to return to the state of a node that a recovery has displaced.
 func UndoRecovery(node string) string {
 	return "To undo the recovery, stop all nodes, run floe recover on " + node + " with only itself in --members, " +
-		"move the wrongly recovered node's directory aside, start all nodes, and run floe join on the others"
+		"and start it. Move the wrongly recovered node's directory aside, and start that node " + WithJoin +
+		". Start each remaining node without --join, and run floe join on it, with its own token if it needs one"
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"floe/cluster/internal/advice"
 	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/rpc"
@@ -55,8 +56,8 @@ func (j *Joiner) backupConflict(hellos []discovery.Hello) string {
 		if j.hasOtherState(h) {
 			return fmt.Sprintf("in no cluster yet: this node holds a restored backup (%s), but node %s at %s has "+
 				"another state; to restore, stop that node and run the same floe restore there. To keep a running cluster instead, "+
-				"run floe remove for this node there, start it with an empty data directory, and add it with --join or floe join",
-				j.Backup, h.ID, h.Address)
+				"run floe remove for this node there, and start it on an empty data directory %s",
+				j.Backup, h.ID, h.Address, advice.WithJoin)
 		}
 	}
 	return ""

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/internal/advice"
 	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/gossip"
 	"floe/cluster/internal/health"
@@ -347,7 +348,7 @@ func explainRestored(err error, cluster string, hellos []discovery.Hello) error 
 	for _, h := range hellos {
 		if h.State == logstore.Member && h.Cluster != cluster && h.Backup != "" {
 			return fmt.Errorf("%w; node %s is in cluster %s, which was restored from a backup. If that replaces this node's "+
-				"cluster, run the same floe restore here, or start with an empty data directory", err, h.ID, h.Cluster)
+				"cluster, run the same floe restore here, or start on an empty data directory %s", err, h.ID, h.Cluster, advice.WithJoin)
 		}
 	}
 	return err

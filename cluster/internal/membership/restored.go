@@ -39,7 +39,7 @@ func (l *Leader) keepNewerAccess(ctx context.Context, r JoinRequest) error {
 	_, err := l.Propose(ctx, *r.Restored, r.origin(l.View()))
 	if refusal, refused := errors.AsType[*fsm.Refusal](err); refused {
 		return rpc.Refuse(rpc.CodeInvalid, "%s; to use the node's, stop the cluster, move its directories aside, and restore into "+
-			"new ones; to join without them, stop node %s and %s", refusal.Detail, r.ID, advice.MoveAside)
+			"new ones; to join without them, stop node %s, %s, and start it %s", refusal.Detail, r.ID, advice.MoveAside, advice.WithJoin)
 	}
 	return err
 }

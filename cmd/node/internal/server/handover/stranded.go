@@ -108,7 +108,8 @@ func (s *Service) recentlyEmptied(durable bool) (texts []string) {
 func (s *Service) remedyForEmptied(node string) string {
 	member, _ := s.config.Cluster.View().Member(node)
 	if s.config.IsReplica(member) {
-		return "replay any failed events, drain and stop the replica, swap the two directories, and start it"
+		return "replay any failed events, drain and stop the replica, swap the two directories, and start it, " +
+			"with a new join token if it needs one"
 	}
 	return "remove the node and start it there to hand them over"
 }
