@@ -98,7 +98,8 @@ func TestNegativeNumbersAreArguments(t *testing.T) {
 	}
 }
 
-// Tests run thousands of commands in one process.
+// Tests run thousands of commands in one process. A TLS handshake can wait for a whole GC cycle, because crypto/tls uses weak
+// pointers, so on a busy machine a large heap makes handshakes time out.
 func TestFinishedCommandIsGarbageCollected(t *testing.T) {
 	out := new(strings.Builder)
 	kept := weak.Make(out)
