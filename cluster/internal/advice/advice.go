@@ -18,5 +18,5 @@ func Replace(id string) string {
 func UndoRecovery(node string) string {
 	return "To undo the recovery, stop all nodes, run floe recover on " + node + " with only itself in --members, " +
 		"and start it. Move the wrongly recovered node's directory aside, and start that node " + WithJoin +
-		". Start each remaining node without --join, and run floe join on it, with its own token if it needs one"
+		". Start each remaining node without --join and --bootstrap-expect, and run floe join on it, with a join token if it needs one"
 }
