@@ -111,3 +111,17 @@ func TestFinishedCommandIsGarbageCollected(t *testing.T) {
 		return kept.Value() == nil
 	})
 }
+
+func TestCompletionOffersTheChoicesOfAFlag(t *testing.T) {
+	_, out, _ := clitest.RunContext(t.Context(), nil, "__complete", "token", "add", "--role", "")
+	if !strings.Contains(out, "cluster\n") {
+		t.Errorf("got %q, want the roles", out)
+	}
+}
+
+func TestNodePrintsTheVersionOfItsBinary(t *testing.T) {
+	node, _ := clitest.StartNode(t)
+	if want := "floe " + binaryVersion() + ", node "; !strings.Contains(node.Out.String(), want) {
+		t.Errorf("got %q, want %q", node.Out.String(), want)
+	}
+}
