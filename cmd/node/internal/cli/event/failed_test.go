@@ -1,14 +1,19 @@
 package event_test
 
 import (
+	"bytes"
+	"context"
 	"net"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/console"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/poll"
+	"floe/scripts/suite/ice"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 	"floe/transport/ice/proto"
@@ -88,18 +93,14 @@ func TestFailedReplayWarnsOfAPolicyThatCanDropItsEvents(t *testing.T) {
 	}
 }
 
-func TestFailedReplayKeepsTheEventsOfAnAbsentSubscriber(t *testing.T) {
-	address := nodeWithFailedEvent(t)
-	exited, err := net.Listen("tcp", "127.0.0.1:0")
+// subscribeBilling creates the topic and the subscription of failedEvent.
+func subscribeBilling(t *testing.T, address string, at net.Addr) {
+	t.Helper()
+	proxy, err := proto.ParseProxy("billing:tcp -h " + strings.Replace(at.String(), ":", " -p ", 1))
 	if err != nil {
 		t.Fatal(err)
 	}
-	exited.Close()
-	proxy, err := proto.ParseProxy("billing:tcp -h " + strings.Replace(exited.Addr().String(), ":", " -p ", 1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	clitest.MustRun(t, address, "policy", "set", "orders", "--durable", "--retry", "1s")
+	clitest.MustRun(t, address, "policy", "set", "orders", "--durable", "--retry", "1h")
 	c := client.New(client.Config{Addresses: []string{address}, Timeout: floetest.Patience})
 	defer c.Close()
 	_, err = c.ImportIceStorm(t.Context(), api.ImportIceStorm{Instance: "IceStorm", Topics: []string{"orders"},
@@ -107,10 +108,52 @@ func TestFailedReplayKeepsTheEventsOfAnAbsentSubscriber(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestFailedReplayKeepsTheEventsOfAnAbsentSubscriber(t *testing.T) {
+	address := nodeWithFailedEvent(t)
+	exited, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	exited.Close()
+	subscribeBilling(t, address, exited.Addr())
 	code, out, errs := clitest.RunAt(address, "failed", "replay")
 	if code != 1 || out != "replayed 0 events\n" || !strings.Contains(errs, "the subscriber is absent") {
 		t.Errorf("exit %d: %s%s", code, out, errs)
 	}
 	wantFailedEvents(t, address, failedEvent)
 	clitest.MustRun(t, address, "pub", "--replay", clitest.WriteTemp(t, "copy.jsonl", failedEvent))
+}
+
+func TestFailedReplayServesASubscriberThatIsBusyWithARepeatedEvent(t *testing.T) {
+	address := nodeWithFailedEvent(t)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var attempts atomic.Int32
+	var replayed atomic.Bool
+	work, finish := context.WithCancel(t.Context())
+	defer finish()
+	t.Cleanup(ice.ServeOrBreak(listener, func(r *proto.Request) error {
+		if bytes.HasSuffix(r.Encaps, []byte("slow")) && attempts.Add(1) == 1 {
+			return ice.ErrThrow
+		}
+		if attempts.Load() > 1 {
+			<-work.Done()
+		}
+		if bytes.HasSuffix(r.Encaps, []byte("one")) {
+			replayed.Store(true)
+		}
+		return nil
+	}).Close)
+	subscribeBilling(t, address, listener.Addr())
+	clitest.MustRun(t, address, "pub", "orders", "slow")
+	poll.Until(t, "the repeated event", func() bool { return attempts.Load() > 1 })
+
+	clitest.MustRun(t, address, "failed", "replay")
+	finish()
+	poll.Until(t, "the replayed event", replayed.Load)
+	wantFailedEvents(t, address, "")
 }
