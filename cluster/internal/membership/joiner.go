@@ -348,7 +348,8 @@ func explainRestored(err error, cluster string, hellos []discovery.Hello) error 
 	for _, h := range hellos {
 		if h.State == logstore.Member && h.Cluster != cluster && h.Backup != "" {
 			return fmt.Errorf("%w; node %s is in cluster %s, which was restored from a backup. If that replaces this node's "+
-				"cluster, run the same floe restore here, or start on an empty data directory %s", err, h.ID, h.Cluster, advice.WithJoin)
+				"cluster, run floe restore here with the same file, or start on an empty data directory %s",
+				err, h.ID, h.Cluster, advice.WithJoin)
 		}
 	}
 	return err

@@ -20,6 +20,7 @@ func TestRejoinReportsARefusalRatherThanADeadAddress(t *testing.T) {
 }
 
 func TestRejoinNamesARestoredClusterOnlyIfItsOwnHasNoLeader(t *testing.T) {
+	const remedy = "floe restore here with the same file, or start on an empty data directory with --join (and --join-token-file"
 	for _, test := range []struct {
 		leader, backup string
 		want           bool
@@ -31,7 +32,7 @@ func TestRejoinNamesARestoredClusterOnlyIfItsOwnHasNoLeader(t *testing.T) {
 			other.Backup = test.backup
 			n := newNode(t, logstore.Removed, true, refusal(rpc.CodeNoQuorum)).meet(other, own)
 			wantError(t, n.Idle(t.Context()), "")
-			if problem := n.Problems.Texts()["join"]; strings.Contains(problem, "floe restore") != test.want {
+			if problem := n.Problems.Texts()["join"]; strings.Contains(problem, remedy) != test.want {
 				t.Errorf("%+v: problem = %s", test, problem)
 			}
 		})

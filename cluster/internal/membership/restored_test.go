@@ -1,44 +1,12 @@
 package membership
 
 import (
-	"errors"
 	"io"
-	"strings"
 	"testing"
 
-	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/rpc"
-	"floe/cluster/logstore"
 	"floe/fsm"
 )
-
-func TestFailedRejoinNamesARestoredClusterOnlyIfItsOwnHasNoLeader(t *testing.T) {
-	restored := discovery.Hello{ID: "n2", State: logstore.Member, Cluster: "new", Backup: "b"}
-	for name, test := range map[string]struct {
-		err       error
-		hellos    []discovery.Hello
-		explained bool
-	}{
-		"restored":          {io.EOF, []discovery.Hello{restored}, true},
-		"own has no leader": {io.EOF, []discovery.Hello{{State: logstore.Member, Cluster: "c"}, restored}, true},
-		"own has a leader":  {io.EOF, []discovery.Hello{{State: logstore.Member, Cluster: "c", Leader: "n3"}, restored}, false},
-		"own was restored":  {io.EOF, []discovery.Hello{{State: logstore.Member, Cluster: "c", Backup: "b"}}, false},
-		"unrelated cluster": {io.EOF, []discovery.Hello{{State: logstore.Member, Cluster: "new"}}, false},
-		"no member yet":     {io.EOF, []discovery.Hello{{Cluster: "new", Backup: "b"}}, false},
-		"rejoined":          {nil, []discovery.Hello{restored}, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			err := explainRestored(test.err, "c", test.hellos)
-			if !test.explained {
-				equal(t, "error", err, test.err)
-				return
-			}
-			equal(t, "the cause is kept", errors.Is(err, test.err), true)
-			wantError(t, err, "node n2 is in cluster new")
-			wantError(t, err, "empty data directory with --join (and --join-token-file")
-		})
-	}
-}
 
 func TestLeaderTakesOnlyNewerAccessFromTheSameBackup(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -53,7 +21,7 @@ func TestLeaderTakesOnlyNewerAccessFromTheSameBackup(t *testing.T) {
 		"no backup":      {narrowed: 6},
 		"Raft fails":     {ours: "k", theirs: "k", narrowed: 6, arrange: failing("KeepAccess", io.EOF), steps: "KeepAccess", err: "EOF"},
 		"changed since": {ours: "k", theirs: "k", narrowed: 6, arrange: failing("KeepAccess", &fsm.Refusal{Kind: fsm.ErrChanged}),
-			steps: "KeepAccess", err: "start it with --join (and --join-token-file"},
+			steps: "KeepAccess", err: rpc.CodeInvalid},
 	} {
 		run(t, name, func(t *testing.T) {
 			c := newCluster(t, fsm.ProgramVersion, "v").arrange(test.arrange)
@@ -66,7 +34,14 @@ func TestLeaderTakesOnlyNewerAccessFromTheSameBackup(t *testing.T) {
 			err := c.keepNewerAccess(t.Context(), JoinRequest{ID: "n4", Restored: kept})
 			c.wantSteps(test.steps)
 			wantError(t, err, test.err)
-			equal(t, "refused", rpc.CodeOf(err) == rpc.CodeInvalid, strings.Contains(test.err, "--join"))
+			refused := test.err == rpc.CodeInvalid
+			equal(t, "refused", rpc.CodeOf(err) == rpc.CodeInvalid, refused)
+			if refused {
+				wantError(t, err, "stop the cluster and node n4")
+				wantError(t, err, "restore into new ones with --with-access")
+				wantError(t, err, "stop node n4, move this directory aside")
+				wantError(t, err, "start it with --join (and --join-token-file")
+			}
 		})
 	}
 }
