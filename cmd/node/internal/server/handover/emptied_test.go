@@ -78,8 +78,9 @@ func TestReplicaThatReportsBeforeItHasRegisteredGetsTheRemedyForReplicas(t *test
 		w.view.Members = []fsm.Member{{ID: "a"}, {ID: "b"}}
 
 		want := "node b has returned with an empty directory, and its former one held 3 queued events (2 durable); " +
-			"if that still exists, replay any failed events, drain and stop the replica, swap the two directories, and start it, " +
-			"with a new join token if it needs one"
+			"if that is intact, replay any failed events, drain and stop the replica, swap the two directories, and start it, " +
+			"with a new join token if it needs one; if it is damaged, run floe salvage on its spool; " +
+			"this report lasts ten minutes, even if the events arrive sooner"
 		if got := strings.Join(a.Problems(), "\n"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

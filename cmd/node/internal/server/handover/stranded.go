@@ -97,7 +97,8 @@ func (s *Service) recentlyEmptied(durable bool) (texts []string) {
 	maps.DeleteFunc(s.emptied, func(_ emptiedNote, at time.Time) bool { return time.Since(at) > warningTime })
 	for note := range s.emptied {
 		if (note.durable > 0) == durable {
-			texts = append(texts, fmt.Sprintf("%s; if that still exists, %s", note, s.remedyForEmptied(note.node)))
+			texts = append(texts, fmt.Sprintf("%s; if that is intact, %s; if it is damaged, run floe salvage on its spool; "+
+				"this report lasts ten minutes, even if the events arrive sooner", note, s.remedyForEmptied(note.node)))
 		}
 	}
 	return texts
