@@ -131,7 +131,7 @@ func (c *conn) read() {
 		}
 		c.flush()
 		if text, ok := violation.(protocolError); ok {
-			c.server.logViolation(c.tcp, text)
+			c.server.logViolation(c.tcp, text, b)
 			c.fail(text)
 		} else if failure, ok := violation.(storageError); ok {
 			c.server.gate.Warn("cannot store a message of a durable topic, connection closed",

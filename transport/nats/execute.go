@@ -143,9 +143,11 @@ func (c *conn) subscribe(op *operation) {
 	}
 }
 
-// jetStream is the subject prefix of the JetStream API. Such requests are not published: a subscription to ">" would
-// make them time out instead of failing with "no responders".
-var jetStream = []byte("$JS.API.")
+// isJetStreamRequest reports whether a message is a call of the JetStream API. Such requests are not published: a
+// subscription to ">" would make them time out instead of failing with "no responders".
+func isJetStreamRequest(subject, reply []byte) bool {
+	return len(reply) > 0 && bytes.HasPrefix(subject, []byte("$JS.API."))
+}
 
 func (c *conn) publish(op *operation) error {
 	subject, reply, ok := c.checkPublish(op.subject, op.msg.Reply)
@@ -164,7 +166,7 @@ func (c *conn) publish(op *operation) error {
 	}
 	c.acknowledge()
 	c.accepted++
-	unserved := len(reply) > 0 && bytes.HasPrefix(subject, jetStream)
+	unserved := isJetStreamRequest(subject, reply)
 	if (unserved || !c.client.Publish(subject, &msg)) && c.options.NoResponders {
 		header := []byte("NATS/1.0 503\r\nNats-Subject: " + string(subject) + "\r\n\r\n")
 		c.client.Answer(reply, native.Msg{Data: header, Header: len(header)})

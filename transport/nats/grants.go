@@ -11,18 +11,10 @@ import (
 // checkPublish applies the client's role and grant to a PUB or HPUB, and returns the subjects under which the message
 // travels. If they forbid it, it replies with an error and returns false.
 func (c *conn) checkPublish(subject, reply []byte) (to, replyTo []byte, ok bool) {
-	if !c.mayPublish.Load() {
-		c.server.logDenied(c.tcp, "publishing needs the role publish")
-		c.reply(roleViolation(string(subject)))
-		return nil, nil, false
-	}
 	to = subject
-	// An answer to a request starts with an underscore, and may have to be translated.
-	if !c.access.MayPublishSubject(subject) || subject[0] == '_' {
-		var err error
-		to, err = c.client.Destination(subject)
-		if denial, denied := errors.AsType[*access.Denial](err); denied {
-			c.deny(denial, violation("Publish to", denial.What))
+	// A JetStream request reaches no subscriber. A denial would make it time out, and suggest that a wider grant helps.
+	if !isJetStreamRequest(subject, reply) {
+		if to, ok = c.checkDestination(subject); !ok {
 			return nil, nil, false
 		}
 	}
@@ -35,6 +27,25 @@ func (c *conn) checkPublish(subject, reply []byte) (to, replyTo []byte, ok bool)
 		return nil, nil, false
 	}
 	return to, replyTo, true
+}
+
+// checkDestination is the part of checkPublish that concerns the message's own subject.
+func (c *conn) checkDestination(subject []byte) (to []byte, ok bool) {
+	if !c.mayPublish.Load() {
+		c.server.logDenied(c.tcp, "publishing needs the role publish")
+		c.reply(roleViolation(string(subject)))
+		return nil, false
+	}
+	// An answer to a request starts with an underscore, and may have to be translated.
+	if c.access.MayPublishSubject(subject) && subject[0] != '_' {
+		return subject, true
+	}
+	to, err := c.client.Destination(subject)
+	if denial, denied := errors.AsType[*access.Denial](err); denied {
+		c.deny(denial, violation("Publish to", denial.What))
+		return nil, false
+	}
+	return to, true
 }
 
 // roleViolation is the violation of a client whose role may not publish. A reply's subject would not tell a service

@@ -61,6 +61,19 @@ func TestEveryVerbHasAGrantRule(t *testing.T) {
 	})
 }
 
+func TestJetStreamRequestFailsAtOnceUnderAGrantThatOmitsIt(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version5, 0)
+		n.do(fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous, Publish: []string{"a"}, Subscribe: []string{"a"}}})
+		c := n.connect(`,"headers":true,"no_responders":true`)
+		c.talk("SUB _INBOX.x.* 1|PUB $JS.API.INFO _INBOX.x.1 0||",
+			"HMSG _INBOX.x.1 1 44 44|NATS/1.0 503|Nats-Subject: $JS.API.INFO|||")
+		// Without a reply subject it is an ordinary message, which would be published.
+		c.talk("PUB $JS.API.INFO 0||", `-ERR 'Permissions Violation for Publish to "$JS.API.INFO"'|`)
+		c.talk("PUB $JS.API.INFO b 0||", `-ERR 'Permissions Violation for Publish with Reply of "b"'|`)
+	})
+}
+
 // BenchmarkPublishWithGrants sends 16-byte messages from one client to another over loopback. With grants, both are
 // limited by one of them.
 func BenchmarkPublishWithGrants(b *testing.B) {

@@ -5,9 +5,11 @@
 package nats
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -15,6 +17,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -207,9 +210,7 @@ func (s *Server) greet(tcp net.Conn) *conn {
 	if s.config.TLS != nil {
 		var err error
 		if nc, state, err = acceptTLS(s.stopping, tcp, s.config.TLS); err != nil {
-			if err != io.EOF && s.stopping.Err() == nil {
-				s.gate.BadInput(tcp.RemoteAddr(), err)
-			}
+			s.logFailedHandshake(tcp, err)
 			return nil
 		}
 	}
@@ -292,12 +293,34 @@ func (s *Server) Shutdown(ctx context.Context) {
 	s.running.Wait()
 }
 
-func (s *Server) logViolation(nc net.Conn, err protocolError) {
-	switch err {
-	case errAuthorization:
+// noWebSocket is the reason that is logged for input that begins like an HTTP request.
+const noWebSocket = "an HTTP request; floe has no NATS over WebSocket, so connect with nats:// or tls://"
+
+func beginsHTTP(input []byte) bool { return bytes.HasPrefix(input, []byte("GET ")) }
+
+// logFailedHandshake counts a failed TLS handshake as bad input, unless the connection merely ended. A load balancer's
+// health check may end with a reset.
+func (s *Server) logFailedHandshake(tcp net.Conn, err error) {
+	lost := err == io.EOF || errors.As(err, new(syscall.Errno))
+	if lost || s.stopping.Err() != nil {
+		return
+	}
+	if plaintext, ok := errors.AsType[tls.RecordHeaderError](err); ok && beginsHTTP(plaintext.RecordHeader[:]) {
+		s.gate.BadInput(tcp.RemoteAddr(), noWebSocket)
+		return
+	}
+	s.gate.BadInput(tcp.RemoteAddr(), err)
+}
+
+// logViolation logs why a connection is closed. unparsed is the input that the parser rejected, if any.
+func (s *Server) logViolation(nc net.Conn, err protocolError, unparsed []byte) {
+	switch {
+	case err == errAuthorization:
 		s.logDenied(nc, "no valid token or certificate")
-	case errUpgrade:
+	case err == errUpgrade:
 		s.gate.Warn("client refused", "peer", nc.RemoteAddr(), "reason", err)
+	case beginsHTTP(unparsed):
+		s.gate.BadInput(nc.RemoteAddr(), noWebSocket)
 	default:
 		s.gate.BadInput(nc.RemoteAddr(), err)
 	}

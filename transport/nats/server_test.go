@@ -60,7 +60,7 @@ func startWith(t *testing.T, version uint32, config Config) *node {
 func (n *node) serve(config Config) {
 	l, log := memnet.Listen(n.t), hclog.NewNullLogger()
 	config.MaxPayload, config.SendTimeout = 1<<20, cmp.Or(config.SendTimeout, time.Minute)
-	config.Log, config.Audit = log, log
+	config.Log, config.Audit = cmp.Or(config.Log, log), log
 	n.server, n.address = New(config), l.Addr().String()
 	go n.server.Serve(withSendQueues{l})
 	n.t.Cleanup(func() { n.server.Shutdown(n.t.Context()) })
