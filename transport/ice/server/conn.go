@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"floe/transport/ice/internal/websocket"
@@ -129,8 +130,11 @@ func (c *conn) reportBadInput(err error) {
 
 // isLost reports whether err is a network failure, as opposed to invalid input.
 func isLost(err error) bool {
-	var op *net.OpError
-	return errors.Is(err, net.ErrClosed) || errors.As(err, &op) && !op.Timeout()
+	if errors.Is(err, net.ErrClosed) || errors.As(err, new(syscall.Errno)) { // socket.Conn.Push returns a bare errno
+		return true
+	}
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && !op.Timeout()
 }
 
 // open performs the TLS and WebSocket handshakes and sends ValidateConnection.
