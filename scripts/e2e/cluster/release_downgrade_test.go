@@ -4,11 +4,10 @@ import (
 	"slices"
 	"testing"
 
-	"floe/fsm"
 	"floe/scripts/floetest"
 )
 
-// A cluster returns to the newest release after its last node was upgraded, because both have one cluster version. Changes
+// A cluster returns to the newest release after its last node was upgraded, because its cluster version has not risen. Changes
 // and events arrive throughout, and each node keeps a durable and an ordinary backlog that both programs have written to.
 func TestDowngradeAfterTheLastNodeKeepsChangesAndBacklogs(t *testing.T) {
 	t.Parallel()
@@ -21,9 +20,7 @@ func TestDowngradeAfterTheLastNodeKeepsChangesAndBacklogs(t *testing.T) {
 	}
 	c.WaitVoters(3)
 	first := c.Nodes[0]
-	if got := first.MustStatus().ClusterVersion; got != fsm.ProgramVersion {
-		t.Fatalf("the release has cluster version %d, so the changelog must not promise a way back", got)
-	}
+	released := first.MustStatus().ClusterVersion
 	presentHost, absentHost := first.IP, c.Nodes[1].IP
 	present := serveSubscribersAt(t, presentHost, nil)
 	first.Must("create", "A", "B")
@@ -54,6 +51,9 @@ func TestDowngradeAfterTheLastNodeKeepsChangesAndBacklogs(t *testing.T) {
 			n.WaitReady()
 			c.WaitVoters(3)
 			load.wait(t, 10)
+		}
+		if got := first.MustStatus().ClusterVersion; got != released {
+			t.Fatalf("the cluster version rose from %d to %d, so the changelog must not promise a way back", released, got)
 		}
 	}
 	made := load.stop()
