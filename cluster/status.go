@@ -283,6 +283,12 @@ func (n *Node) Alive(id string) bool {
 	return g == nil || g.Alive(id)
 }
 
+// Uptime asks a member how long its process has been running.
+func (n *Node) Uptime(ctx context.Context, id string) (time.Duration, error) {
+	hello, err := n.peers.HelloTo(ctx, id)
+	return time.Duration(hello.Uptime) * time.Millisecond, publicError(err)
+}
+
 // LeaderID returns the id of the leader that this node knows, or "".
 func (n *Node) LeaderID() string { return n.leaders.ID() }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -36,6 +35,11 @@ type inlet struct {
 	// lost is why the stream last failed. It has been failing since lostSince, although the node was alive.
 	lost      error
 	lostSince time.Time
+
+	stall       *stall    // of the latest stream; nil before the first
+	established time.Time // when the latest stream was first acknowledged
+	breach      *breach   // nil unless a stream has ended and the next is not yet established
+	judging     sync.WaitGroup
 }
 
 // Run keeps a stream open to every other node while there are subscribers. When ctx is done, it closes the streams and
@@ -87,6 +91,11 @@ func (n *Native) reconcile(ctx context.Context, wg *sync.WaitGroup) {
 	n.notifyDestroyed()
 	n.addInlets()
 	v := n.config.Group.View()
+	for o := range n.outlets {
+		if _, member := v.Member(o.node); !member {
+			o.stall.abandon()
+		}
+	}
 	for id, in := range n.inlets {
 		_, member := v.Member(id)
 		switch {
@@ -123,7 +132,7 @@ func (n *Native) pruneTallies() {
 
 // retryNow skips the backoff for an unreachable node that has just connected to this one. n.mu must be held.
 func (n *Native) retryNow(node string) {
-	if in := n.inlets[node]; in != nil && in.failing {
+	if in := n.inlets[node]; in != nil && in.failing && !in.isStalled() {
 		in.failing = false
 		in.retry.Notify()
 	}
@@ -144,6 +153,7 @@ func (n *Native) notifyDestroyed() {
 
 // runInlet opens the stream, and reopens it with backoff, until ctx is done.
 func (n *Native) runInlet(ctx context.Context, in *inlet) {
+	defer in.judging.Wait()
 	backoff := wake.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -163,16 +173,22 @@ func (n *Native) runInlet(ctx context.Context, in *inlet) {
 func (n *Native) streamLost(in *inlet, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if in.acked > 0 && n.hasSubscribers() {
+		n.noteBreach(in, err)
+	}
 	if in.acked > 0 {
 		n.noteLoss(0, fmt.Sprintf("the connection to node %s was lost: %v", in.node, err))
 		n.log.Warn("event stream from another node lost", "node", in.node, "error", err)
 	} else {
 		n.log.Debug("no event stream from another node", "node", in.node, "error", err)
 	}
-	if in.lost == nil || in.acked > 0 {
+	if since, trouble := in.trouble(); trouble != nil {
+		in.lostSince = since
+	} else {
 		in.lostSince = time.Now()
 	}
-	if in.lost = err; !n.alive(in.node) {
+	in.lost = err
+	if !n.alive(in.node) {
 		in.lost = nil
 	}
 	in.acked, in.failing, in.unsentPatterns, in.unsentPauses = 0, true, nil, nil
@@ -185,27 +201,6 @@ func (n *Native) alive(node string) bool {
 	return !ok || g.Alive(node)
 }
 
-// reportAfter is how long the stream from a live node must fail to count as a problem.
-const reportAfter = 5 * time.Second
-
-// LostStream returns the text with which [Native.Problems] begins a problem about the events from a node.
-func LostStream(node string) string {
-	return "events published on node " + node + " do not reach the NATS and HTTP subscribers"
-}
-
-// Problems names the live nodes whose events do not reach this node's subscribers.
-func (n *Native) Problems() (problems []string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, in := range n.inlets {
-		if in.acked == 0 && in.lost != nil && time.Since(in.lostSince) >= reportAfter && n.alive(in.node) {
-			problems = append(problems, fmt.Sprintf("%s of node %s: %v", LostStream(in.node), n.config.Node, in.lost))
-		}
-	}
-	slices.Sort(problems)
-	return problems
-}
-
 // receive opens one stream and reads events until it closes.
 func (n *Native) receive(ctx context.Context, in *inlet) error {
 	opening, cancel := context.WithTimeout(ctx, openTimeout)
@@ -214,6 +209,10 @@ func (n *Native) receive(ctx context.Context, in *inlet) error {
 	if err != nil {
 		return err
 	}
+	n.mu.Lock()
+	in.stall = &stall{stream: s}
+	n.watch(in.stall, func() { n.inletStalled(in) })
+	n.mu.Unlock()
 	ctx, cancel = context.WithCancel(ctx)
 	defer context.AfterFunc(ctx, s.Abort)()
 	var writer sync.WaitGroup
@@ -309,6 +308,13 @@ func (n *Native) readEvents(in *inlet, s Stream) error {
 
 func (n *Native) noteAck(in *inlet, seq uint64) {
 	n.mu.Lock()
+	if in.acked == 0 {
+		in.established = time.Now()
+	}
+	if b := in.breach; b != nil {
+		in.breach = nil
+		in.judging.Go(func() { n.judgeBreach(in.node, b) })
+	}
 	in.acked, in.failing = seq, false
 	queued := n.resumeWaiters()
 	if !n.hasSubscribers() {

@@ -25,6 +25,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -67,6 +68,10 @@ type Config struct {
 	Hub Hub
 	// Open opens a stream to another node, which passes its end to [Native.Serve].
 	Open func(ctx context.Context, node string) (Stream, error)
+	// OnStall, if set, is called for each stream before it is read. It works like wire.Stream.OnStall.
+	OnStall func(s Stream, notify func(silentSince time.Time))
+	// Uptime, if set, asks another node how long its process has run. Without it, [Native.Losses] lists only timeouts.
+	Uptime func(ctx context.Context, node string) (time.Duration, error)
 	// MessageSizeMax is the size limit of an event, in bytes. The default is 1 MiB.
 	MessageSizeMax int
 	// QueueEvents and QueueBytes limit each subscriber's queue; see [Native.SetQueue].
@@ -101,7 +106,8 @@ type Native struct {
 	changed  chan struct{}             // closed and replaced when the fields above change
 	groups   map[pattern]*subscription // the index entries of the local queue group members
 	waiters  waiters
-	resumed  chan struct{} // closed and replaced when an inlet is acknowledged, fails or stops
+	resumed  chan struct{}   // closed and replaced when an inlet is acknowledged, fails or stops
+	losses   map[string]loss // by node
 
 	closed map[topics.ID]delivery.Counts // the counters of former subscribers
 }
@@ -137,7 +143,7 @@ func New(config Config) *Native {
 	n := &Native{
 		config: config, log: config.Log, closed: map[topics.ID]delivery.Counts{},
 		local: map[*Subscriber]struct{}{}, outlets: map[*outlet]struct{}{}, inlets: map[string]*inlet{},
-		clients: map[*Client]struct{}{}, groups: map[pattern]*subscription{},
+		clients: map[*Client]struct{}{}, groups: map[pattern]*subscription{}, losses: map[string]loss{},
 		changed: make(chan struct{}), resumed: make(chan struct{}), signer: newSigner(),
 	}
 	if n.log == nil {

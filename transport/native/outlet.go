@@ -18,8 +18,9 @@ const maxTopics = topics.MaxTopics
 // outlet is the sending end of a stream that another node opened.
 type outlet struct {
 	sender
-	node string
-	ids  []topics.ID // guarded by Native.mu
+	node  string
+	stall stall
+	ids   []topics.ID // guarded by Native.mu
 	// patterns holds that node's subscriptions by subject. Only the stream's reader uses it.
 	patterns map[pattern]*subscription
 }
@@ -28,16 +29,23 @@ type outlet struct {
 // returns when the stream closes.
 func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 	o := &outlet{sender: sender{stream: s, acks: make(chan uint64, 1)}, node: node, patterns: map[pattern]*subscription{}}
+	o.stall.stream = s
 	n.mu.Lock()
+	n.abandonOutlets(node)
+	n.watch(&o.stall, func() {
+		if ctx.Err() != nil { // this node stops
+			s.Abort()
+		}
+	})
 	o.queue = n.newQueue(delivery.Owner{Kind: "node", Name: node}, &n.counts.between)
 	o.queue.setLimits(delivery.Limits{}) // it serves all subscribers of that node, which applies the limits to each
 	n.outlets[o] = struct{}{}
 	n.retryNow(node)
 	n.mu.Unlock()
-	ctx, cancel := context.WithCancel(ctx)
+	writing, cancel := context.WithCancel(ctx)
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		o.write(ctx)
+		o.write(writing)
 		s.Abort() // wakes the reader
 	})
 	err := n.readInterests(ctx, o, s)
@@ -66,6 +74,7 @@ func (n *Native) readInterests(ctx context.Context, o *outlet, s Stream) error {
 			n.setTopics(o, f.ids)
 			o.acknowledge(f.number)
 		case f.kind == frameStarted:
+			n.noteStart(ctx, o.node)
 			n.settle(ctx, 1, o.node) // the first acknowledgement on a stream covers all of this node's interest
 			return io.EOF
 		default:
@@ -106,7 +115,8 @@ func (n *Native) dropOutlet(o *outlet) {
 	n.rebuildInterest()
 }
 
-// Drain waits until the events queued for other nodes are sent or ctx is done, and returns how many are left.
+// Drain waits until the events queued for other nodes are sent or ctx is done, and returns how many are left. It is
+// for a node that stops, and closes a stalled stream instead of waiting for it.
 func (n *Native) Drain(ctx context.Context) int {
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
@@ -114,6 +124,7 @@ func (n *Native) Drain(ctx context.Context) int {
 		left := 0
 		n.mu.Lock()
 		for o := range n.outlets {
+			o.stall.abandon()
 			left += o.queue.unsent()
 		}
 		for _, w := range n.waiters.list {

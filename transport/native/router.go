@@ -269,13 +269,7 @@ func (r *router) giveOwn(s *subscription, msgs []Msg, now int64) int {
 // received forwarded messages prefers its local members, since the messages were sent to it for them.
 func (r *router) offerGroups(members []*subscription, msgs []Msg, now int64) {
 	if r.hops > 0 {
-		local := 0
-		for i, s := range members {
-			if s.outlet == nil {
-				members[i], members[local] = members[local], s
-				local++
-			}
-		}
+		local := moveFirst(members, func(s *subscription) bool { return s.outlet == nil })
 		if msgs = r.distribute(members[:local], msgs, now); r.hops < maxHops {
 			msgs = r.distribute(members[local:], msgs, now)
 		}
@@ -293,10 +287,29 @@ func (r *router) offerGroups(members []*subscription, msgs []Msg, now int64) {
 	}
 }
 
-// distribute splits msgs into consecutive runs in proportion to the members' weights, rounding at random. It returns
-// the messages that no member accepted.
+// distribute offers msgs to the members of one group, and returns those that no member accepted. Members behind a
+// stalled stream get only what the others do not accept, because their node may be dead.
 func (r *router) distribute(members []*subscription, msgs []Msg, now int64) []Msg {
-	if len(members) == 0 {
+	flowing := moveFirst(members, func(s *subscription) bool { return !s.isStalled() })
+	msgs = r.share(members[:flowing], msgs, now)
+	return r.share(members[flowing:], msgs, now)
+}
+
+// moveFirst moves the subscriptions that satisfy first to the front, and returns their number.
+func moveFirst(all []*subscription, first func(*subscription) bool) (count int) {
+	for i, s := range all {
+		if first(s) {
+			all[i], all[count] = all[count], s
+			count++
+		}
+	}
+	return count
+}
+
+// share splits msgs into consecutive runs in proportion to the members' weights, rounding at random. It returns the
+// messages that no member accepted.
+func (r *router) share(members []*subscription, msgs []Msg, now int64) []Msg {
+	if len(members) == 0 || len(msgs) == 0 {
 		return msgs
 	}
 	total := int64(0)

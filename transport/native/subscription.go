@@ -69,6 +69,9 @@ func (s *subscription) queue() *queue {
 	return s.outlet.queue
 }
 
+// isStalled reports whether s represents another node, and the stream to that node is stalled.
+func (s *subscription) isStalled() bool { return s.outlet != nil && s.outlet.stall.active.Load() }
+
 // load returns how much the subscription counts against the limits: 1, or more if it needs a lot of memory.
 func (s *subscription) load() int {
 	return 1 + (len(s.Pattern)+len(s.group)+len(s.id))/256 + strings.Count(s.Pattern, ".")/8

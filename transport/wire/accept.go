@@ -77,7 +77,7 @@ func (p *Port) open(accepted net.Conn, tcp tcpConn, released func()) {
 		nc = accepted // gossip needs no send window
 	}
 	if p.cfg.WrapAccepted == nil && hello.version > plainVersion && k != kindRelay {
-		nc = newRecordConn(nc, p.cfg.StallTimeout)
+		nc = newRecordConn(nc, p.cfg.recordTimeout(k))
 	}
 	c, ok := p.accepted.add(nc, released)
 	p.handshaking.remove(pending)
@@ -177,7 +177,7 @@ func (p *Port) dispatch(c *conn, w *windowed, k kind) {
 	case kindRPC:
 		p.handlers.serve(func() { p.serveCalls(c) })
 	case kindEvents:
-		detectDeadPeer(w.tcp, p.cfg.SendTimeout)
+		p.cfg.prepareForStream(w.tcp)
 		p.handlers.serve(func() { p.serveStream(c, w) })
 	}
 }

@@ -67,7 +67,7 @@ func join(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 func waitClosed(nc net.Conn) error {
 	limit := time.Minute
 	if _, inMemory := nc.(*memnet.Conn); inMemory {
-		limit = 10 * time.Second
+		limit = silentPeriods*DefaultPeerTimeout + time.Second
 	}
 	_ = nc.SetReadDeadline(time.Now().Add(limit))
 	_, err := io.Copy(io.Discard, nc)

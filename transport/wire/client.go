@@ -103,11 +103,11 @@ func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte
 	if err != nil {
 		return nil, err
 	}
-	deadAfter := 2 * c.opts.PeerTimeout
 	if k == kindEvents {
-		deadAfter = c.opts.SendTimeout
+		c.opts.prepareForStream(tcp)
+	} else {
+		detectDeadPeer(tcp, 2*c.opts.PeerTimeout)
 	}
-	detectDeadPeer(tcp, deadAfter)
 	nc := tcp
 	if plain, ok := tcp.(tcpConn); ok && k != kindGossip {
 		w := newWindowed(plain, plain, true)
@@ -119,7 +119,7 @@ func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte
 		return nil, &UnwelcomeError{address, err}
 	}
 	if c.opts.WrapDialled == nil && v > plainVersion {
-		nc = newRecordConn(nc, c.opts.StallTimeout)
+		nc = newRecordConn(nc, c.opts.recordTimeout(k))
 	}
 	return nc, nil
 }

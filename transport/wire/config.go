@@ -40,6 +40,7 @@ type Options struct {
 	// the preamble of an accepted connection (5 s).
 	HandshakeTimeout time.Duration
 	// StallTimeout is how long a partly transferred frame may make no progress before its connection is closed (5 s).
+	// An open stream uses PeerTimeout instead.
 	StallTimeout time.Duration
 	// SendTimeout is how long a stream's write may wait for a peer that is
 	// alive but reads nothing (60 s).
@@ -50,8 +51,8 @@ type Options struct {
 	CallTimeout time.Duration
 	// KeepAlive is how long a stream may be idle before a keep-alive frame is sent (1 s).
 	KeepAlive time.Duration
-	// PeerTimeout is how long a stream may receive nothing before its peer counts as dead (4 s). It must exceed
-	// KeepAlive.
+	// PeerTimeout is how long a stream may receive nothing before it is stalled (4 s). It is closed after five
+	// times that. It must exceed KeepAlive.
 	PeerTimeout time.Duration
 	// MaxFrame is the largest RPC body or stream frame, in bytes (16 MiB).
 	MaxFrame int

@@ -124,6 +124,7 @@ func (s *connSet) closeAll() {
 type deadlineConn struct {
 	net.Conn
 	readLimit time.Duration // timeout per read, or 0 for none; owned by the reading goroutine
+	silence   *silence      // if not nil, it decides whether a timeout ends a read
 
 	mu    sync.Mutex
 	final bool
@@ -131,6 +132,14 @@ type deadlineConn struct {
 
 // Read implements net.Conn, with readLimit as the timeout.
 func (p *deadlineConn) Read(b []byte) (int, error) {
+	n, err := p.readOnce(b)
+	if p.silence != nil && timedOut(n, err) {
+		return p.silence.outlast(func() (int, error) { return p.readOnce(b) }, err)
+	}
+	return n, err
+}
+
+func (p *deadlineConn) readOnce(b []byte) (int, error) {
 	p.limit(p.SetReadDeadline, p.readLimit)
 	return p.Conn.Read(b)
 }

@@ -51,7 +51,6 @@ func (p *Port) readStreamOpen(c *conn) (*Stream, error) {
 	if f.typ != streamOpen {
 		return nil, fmt.Errorf("%w: stream begins with a frame of type %d", errBadFrame, f.typ)
 	}
-	frames.idle = opts.PeerTimeout
 	s := newStream(c, pc, frames, opts)
 	s.name, s.hello = f.name, f.body
 	return s, nil

@@ -17,11 +17,12 @@ import (
 // Stream is a bidirectional, ordered stream of frames. One goroutine may read while others write.
 //
 // Only reading detects a dead peer, so even a write-only user should keep a goroutine in ReadFrame. That call then
-// fails within the peer timeout, and unblocks any writes.
+// fails within five peer timeouts, and unblocks any writes; see [Stream.OnStall].
 type Stream struct {
 	name       string
 	hello      []byte
 	opts       Options
+	dialed     bool // this end opened the stream
 	nc         *conn
 	below      *windowed // the underlying connection; nil on the dialing side
 	pc         *deadlineConn
@@ -35,6 +36,7 @@ type Stream struct {
 	reading sync.Mutex
 	frames  *frameReader
 	readErr error
+	silence silence
 
 	writing  sync.Mutex
 	w        *frameWriter
@@ -63,8 +65,8 @@ func (c *Client) OpenStream(ctx context.Context, address, name string, hello []b
 		return nil, fmt.Errorf("open stream %q to %s: %w", name, address, err)
 	}
 	pc := &deadlineConn{Conn: nc}
-	s := newStream(nc, pc, newFrameReader(pc, c.opts.MaxFrame, c.opts.PeerTimeout, c.opts.StallTimeout), c.opts)
-	s.name, s.hello = name, hello
+	s := newStream(nc, pc, newFrameReader(pc, c.opts.MaxFrame, 0, 0), c.opts)
+	s.name, s.hello, s.dialed = name, hello, true
 	if err := s.open(); err != nil {
 		s.Abort()
 		return nil, fmt.Errorf("open stream %q to %s: %w", name, address, err)
@@ -90,6 +92,9 @@ func (s *Stream) open() error {
 func newStream(nc *conn, pc *deadlineConn, frames *frameReader, opts Options) *Stream {
 	s := &Stream{opts: opts, nc: nc, pc: pc, frames: frames, stop: make(chan struct{}),
 		onBadInput: func(error) {}, onClose: func() {}}
+	s.silence = silence{period: opts.PeerTimeout, notify: func(time.Time) {}, closing: &s.closing}
+	pc.silence = &s.silence
+	frames.idle, frames.stall = opts.PeerTimeout, opts.PeerTimeout
 	s.w = newFrameWriter(pc, nc.Conn, opts.SendTimeout)
 	s.wrote.Store(monotime.Now())
 	return s
@@ -145,7 +150,7 @@ func (s *Stream) describeReadError(err error) error {
 	case errors.Is(err, io.EOF):
 		return fmt.Errorf("stream cut by the peer: %w", io.ErrUnexpectedEOF)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("peer silent for %s: %w", s.opts.PeerTimeout, err)
+		return fmt.Errorf("peer silent for %s: %w", silentPeriods*s.opts.PeerTimeout, err)
 	}
 	return err
 }
@@ -230,7 +235,8 @@ func (s *Stream) failOnError(err error) error {
 	return err
 }
 
-// keepAlive sends a frame whenever nothing else was sent for a while.
+// keepAlive sends a frame whenever nothing else was sent for a while. A stalled dialer sends none, so that both ends
+// stall if only large packets are lost. The other end goes on, or else neither would resume.
 func (s *Stream) keepAlive() {
 	ticker := time.NewTicker(max(s.opts.KeepAlive/2, time.Millisecond))
 	defer ticker.Stop()
@@ -239,7 +245,9 @@ func (s *Stream) keepAlive() {
 		case <-s.stop:
 			return
 		case now := <-ticker.C:
-			if monotime.Of(now)-s.wrote.Load() >= int64(s.opts.KeepAlive)/2 {
+			idle := monotime.Of(now)-s.wrote.Load() >= int64(s.opts.KeepAlive)/2
+			muted := s.dialed && s.silence.stalled.Load()
+			if idle && !muted {
 				s.ping()
 			}
 		}

@@ -204,7 +204,7 @@ func TestDeadPeerUnblocksReaderAndWriter(t *testing.T) {
 			t.Error("read from a dead peer: no error")
 		}
 		wg.Wait()
-		wantElapsed(t, start, DefaultPeerTimeout)
+		wantElapsed(t, start, 20*time.Second)
 	})
 }
 

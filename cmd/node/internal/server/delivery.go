@@ -159,3 +159,6 @@ func (n *Node) openEvents(ctx context.Context, id string) (native.Stream, error)
 	greeting := helloBytes(n.cluster.ID(), n.cluster.Identity().ClusterID, id)
 	return n.port.Client().OpenStream(ctx, address, eventStream, greeting)
 }
+
+// onStall implements native.Config.OnStall for the streams of openEvents and serveStream.
+func onStall(s native.Stream, notify func(silentSince time.Time)) { s.(*wire.Stream).OnStall(notify) }

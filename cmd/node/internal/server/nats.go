@@ -62,8 +62,8 @@ func (o *options) encryptedNATS(listener string) bool {
 	return listener == nats.Listener && o.encrypted(listener)
 }
 
-// awaitSubscriptions fetches the NATS subscriptions of the other nodes, so that the first events published here reach
-// them.
+// awaitSubscriptions fetches the NATS and HTTP subscriptions of the other nodes, so that the first events published here
+// reach them. It also makes those nodes give up their streams from this node's previous process.
 func (n *Node) awaitSubscriptions(ctx context.Context) {
 	v := n.cluster.View()
 	if v.Version < fsm.Version4 {
@@ -71,7 +71,7 @@ func (n *Node) awaitSubscriptions(ctx context.Context) {
 	}
 	var nodes []string
 	for _, m := range v.Members {
-		if m.ID != n.cluster.ID() && m.Address(nats.Listener) != "" {
+		if m.ID != n.cluster.ID() {
 			nodes = append(nodes, m.ID)
 		}
 	}

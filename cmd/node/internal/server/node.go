@@ -301,6 +301,8 @@ func (n *Node) makeNative() error {
 		Group:          n.cluster,
 		Hub:            n.hub,
 		Open:           n.openEvents,
+		OnStall:        onStall,
+		Uptime:         n.cluster.Uptime,
 		MessageSizeMax: o.MessageSizeMax,
 		QueueEvents:    o.QueueEvents,
 		QueueBytes:     o.QueueBytes,
