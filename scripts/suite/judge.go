@@ -224,7 +224,7 @@ func judgeDelivery(p *report.Page, f runInfo, ops []history.Op, notes []history.
 		errs = append(errs, judgeBacklogs(p, f, ops, notes, dir))
 	}
 	if f.Workload.has("nats") {
-		errs = append(errs, judgeNATS(p, f, dir))
+		errs = append(errs, judgeNATS(p, f, notes, dir))
 	}
 	return errors.Join(errs...)
 }
@@ -343,7 +343,7 @@ func judgeBacklogs(p *report.Page, f runInfo, ops []history.Op, notes []history.
 	return nil
 }
 
-func judgeNATS(p *report.Page, f runInfo, dir string) error {
+func judgeNATS(p *report.Page, f runInfo, notes []history.Event, dir string) error {
 	run, err := natsRun(f, dir)
 	if err != nil {
 		return err
@@ -354,6 +354,11 @@ func judgeNATS(p *report.Page, f runInfo, dir string) error {
 		}
 	}
 	p.AddEventVerdicts(check.NATS(run)...)
+	if f.External {
+		p.AddEventVerdicts(check.Untested(check.NATSGaps, "needs a cluster that the suite starts"))
+		return nil
+	}
+	p.AddEventVerdicts(check.NATSGapsReported(run, notes))
 	return nil
 }
 

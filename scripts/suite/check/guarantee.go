@@ -61,6 +61,7 @@ const (
 	NATSQueueGroups    ID = "nats-queue-groups"
 	NATSReplies        ID = "nats-replies"
 	NATSNoLoss         ID = "nats-no-loss"
+	NATSGaps           ID = "nats-gaps"
 	RMROneTable        ID = "rmr-one-table"
 	RMRNewestTable     ID = "rmr-newest-table"
 	RMRApplications    ID = "rmr-applications"
@@ -210,6 +211,8 @@ var Guarantees = []Guarantee{
 		"A NATS reply matches its request"},
 	{NATSNoLoss, Delivery, "--workload nats",
 		"No NATS message or reply is lost without a fault"},
+	{NATSGaps, Delivery, "--workload nats",
+		"A connected NATS subscriber gets every message of a connected publisher, or the status reports the loss"},
 	{RMROneTable, Delivery, "--workload routes or meids",
 		"An RMR message is routed by one table version, and never duplicated"},
 	{RMRNewestTable, Delivery, "--workload routes or meids",

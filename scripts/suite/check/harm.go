@@ -136,6 +136,7 @@ func (h Harm) isReportedBy(e history.Event, period Span) bool {
 // reportingPeriods holds, by a part of their text, the problems that floe status lists for a while after their cause.
 var reportingPeriods = map[string]time.Duration{
 	"queued events were dropped":      lossShown,
+	brokenStreamText:                  lossShown,
 	refusalText:                       lossShown,
 	"manifest could not be used":      lossShown,
 	"returned with an empty":          lossShown,

@@ -1,0 +1,62 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"floe/scripts/suite/history"
+)
+
+// brokenStreamText is part of the problem about the events that a broken stream between two nodes has lost.
+const brokenStreamText = "missed any events that were published on node"
+
+// NATSGapsReported checks that floe status reported each gap: messages that a subscriber missed between two others of
+// the same publisher. Both clients stayed connected throughout a gap, so no restart explains it.
+func NATSGapsReported(run NATSRun, notes []history.Event) Verdict {
+	v := newVerdict(NATSGaps)
+	sent := map[eventID]NATSRecord{}
+	for _, r := range run.Records {
+		if r.Subscriber == "" && !r.grouped() {
+			sent[eventID{r.Publisher, r.Seq}] = r
+		}
+	}
+	last, deliveries, gaps := map[stream]uint64{}, 0, 0
+	for _, r := range run.Records {
+		if r.Subscriber == "" || r.grouped() {
+			continue
+		}
+		deliveries++
+		k := stream{r.Subscriber, r.Publisher}
+		previous := last[k]
+		last[k] = max(previous, r.Seq)
+		for seq := previous + 1; previous > 0 && seq < r.Seq; seq++ {
+			missed, published := sent[eventID{r.Publisher, seq}]
+			if !published || missed.Outcome != history.OK {
+				continue
+			}
+			gaps++
+			if !run.isGapReported(missed, r, notes) {
+				v.addViolation("%s missed %q, sent at %.1f s, and no status reported that", r.Subscriber, missed.Payload(),
+					secondsAt(missed.Start))
+			}
+			break
+		}
+	}
+	v.summarize(deliveries, "%d deliveries with %d gaps", deliveries, gaps)
+	return *v
+}
+
+// isGapReported reports whether a status named the loss of a message, or may have done so unseen. next is the delivery
+// that ended the gap. The report ends with the subscriber's node.
+func (run NATSRun) isGapReported(missed, next NATSRecord, notes []history.Event) bool {
+	endsReport := func(f Fault) bool { return f.mayExit() && f.affects(next.Node) && f.End > next.End }
+	text := fmt.Sprintf("of node %s %s %s ", next.Node, brokenStreamText, missed.Node)
+	return slices.ContainsFunc(run.Faults, endsReport) || slices.ContainsFunc(notes, func(e history.Event) bool {
+		if e.Func != StatusNote || e.Time < missed.Start {
+			return false
+		}
+		problems := strings.Join(e.Value.Problems, " ")
+		return strings.Contains(problems, text) || strings.Contains(problems, "queued events were dropped")
+	})
+}
