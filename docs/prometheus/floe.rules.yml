@@ -42,6 +42,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: "Its queued events wait, and the cluster may tolerate fewer failures. Run `floe status` at another node. Restart the node, or replace it if it is permanently lost. If it has left the cluster, remove its scrape target."
+      - alert: FloeNodeDown
+        # For members without a scrape target, such as an evicted pod. Three minutes outlast the move of a pod.
+        expr: |
+          min by (job, cluster, node) (floe_node_alive * on (job, instance) group_left (cluster) floe_node_info) == 0
+          unless on (job, cluster, node) floe_node_info
+          unless on (job, cluster, node) (last_over_time(floe_node_info[1d]) and on (job, instance) up == 0)
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: "node {{ $labels.node }} of cluster {{ $labels.cluster }} is down, and has no scrape target"
+          description: "Its queued events wait, and the cluster may tolerate fewer failures. Run `floe status` at another node. Start the node, or replace it if it is permanently lost."
       - alert: FloeNodeRestarts
         expr: changes(process_start_time_seconds[15m]) > 3 and on (job, instance) last_over_time(floe_node_info[15m])
         labels:
@@ -77,7 +89,9 @@ groups:
           summary: "{{ $labels.instance }} does not keep up with a leader"
           description: "It is drained, or serves its last state. `floe status` there says why; /readyz does, too."
       - alert: FloeNodesApart
-        expr: floe_node_alive == 0 and on (job, node) (up == 1) * on (job, instance) group_left (node) floe_node_info
+        expr: |
+          floe_node_alive * on (job, instance) group_left (cluster) floe_node_info == 0
+          and on (job, cluster, node) floe_node_info
         for: 1m
         labels:
           severity: warning
@@ -207,7 +221,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ if $labels.topic }}{{ $labels.subscriber }} of topic {{ $labels.topic }}{{ else }}a subscriber{{ end }} can't be reached from {{ $labels.instance }}"
-          description: "Its backlog grows, and is discarded if the subscription is removed. `floe subscribers{{ with $labels.topic }} {{ . }}{{ end }}` there has the error. Restart the subscriber, or unsubscribe it."
+          description: "Its backlog grows, and is discarded if the subscription is removed. `floe subscribers{{ with $labels.topic }} {{ . }}{{ end }} --json` there has the error. Restart the subscriber, or unsubscribe it."
       - alert: FloeSubscriberSlow
         expr: floe_subscriber_oldest_seconds > 30
         for: 1m
@@ -216,6 +230,18 @@ groups:
         annotations:
           summary: "events for {{ if $labels.topic }}{{ $labels.subscriber }} of topic {{ $labels.topic }}{{ else }}a subscriber{{ end }} wait {{ $value | humanizeDuration }} at {{ $labels.instance }}"
           description: "Its backlog overflows to disk, and events are dropped or refused when the spool is full. `floe status` lists the largest backlogs."
+      - alert: FloeEventsWait
+        # A burst may need minutes to cross a slow link. The warning covers a link whose backlog keeps growing.
+        expr: |
+          count by (job, instance) (
+            floe_warning{code="backlog"} == 1 or floe_stream_oldest_seconds > 30 or floe_link_oldest_seconds > 600
+          )
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: "events keep waiting at {{ $labels.instance }}"
+          description: "A link, a subscriber or another node takes them too slowly or not at all, and they are dropped or refused when the spool is full. `floe status` there lists the largest backlogs."
       - alert: FloeBacklogNearLimit
         expr: >-
           (floe_queue_memory_bytes + floe_spool_bytes) / (floe_queue_memory_limit_bytes + floe_spool_limit_bytes) > 0.75
@@ -294,7 +320,7 @@ groups:
           severity: warning
         annotations:
           summary: "a certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}"
-          description: "Its connections will then be refused. `floe status` names the certificate or token. Replace the file; a node needs no restart."
+          description: "Its connections will then be refused. For a token, this alert ends at that moment. `floe status` names the certificate or token. Replace the file; a node needs no restart."
       - alert: FloeCertificateEndsSoon
         expr: floe_renewal_due_seconds{of!~"client|token"} < 2 * 86400
         labels:

@@ -271,4 +271,59 @@ tests:
           - exp_labels: {severity: warning, job: floe, instance: a, state: retrying}
             exp_annotations:
               summary: "a subscriber can't be reached from a"
-              description: "Its backlog grows, and is discarded if the subscription is removed. `floe subscribers` there has the error. Restart the subscriber, or unsubscribe it."
+              description: "Its backlog grows, and is discarded if the subscription is removed. `floe subscribers --json` there has the error. Restart the subscriber, or unsubscribe it."
+
+  - name: a dead node's scrape target is gone
+    interval: 15s
+    input_series:
+      - {series: 'up{job="floe", instance="a"}', values: "1x60"}
+      - {series: 'up{job="floe", instance="c"}', values: "1x4 stale"}
+      - {series: 'up{job="floe", instance="d"}', values: "_x40 1x20"}
+      - {series: 'floe_node_info{job="floe", instance="a", node="n1", cluster="C", version="1"}', values: "1x60"}
+      - {series: 'floe_node_info{job="floe", instance="c", node="n3", cluster="C", version="1"}', values: "1x4 stale"}
+      - {series: 'floe_node_info{job="floe", instance="d", node="n3", cluster="C", version="1"}', values: "_x40 1x20"}
+      - {series: 'floe_node_alive{job="floe", instance="a", node="n3"}', values: "1x4 0x35 1x20"}
+    alert_rule_test:
+      - alertname: FloeNodeDown
+        eval_time: 4m
+      - alertname: FloeNodeDown
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: floe, cluster: C, node: n3}
+            exp_annotations:
+              summary: "node n3 of cluster C is down, and has no scrape target"
+              description: "Its queued events wait, and the cluster may tolerate fewer failures. Run `floe status` at another node. Start the node, or replace it if it is permanently lost."
+      - alertname: FloeNodeDown
+        eval_time: 11m
+
+  - name: a dead node raises one alert, although another cluster has a node of that name
+    interval: 15s
+    input_series:
+      - {series: 'up{job="floe", instance="c"}', values: "1x4 0x36"}
+      - {series: 'up{job="floe", instance="z"}', values: "1x40"}
+      - {series: 'floe_node_info{job="floe", instance="a", node="n1", cluster="C", version="1"}', values: "1x40"}
+      - {series: 'floe_node_info{job="floe", instance="c", node="n3", cluster="C", version="1"}', values: "1x4 stale"}
+      - {series: 'floe_node_info{job="floe", instance="z", node="n3", cluster="D", version="1"}', values: "1x40"}
+      - {series: 'floe_node_alive{job="floe", instance="a", node="n3"}', values: "1x4 0x36"}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS)'
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="FloeNodeDown", instance="c"}', value: 1}
+
+  - name: events wait for a link or a stream
+    interval: 15s
+    input_series:
+      - {series: 'floe_warning{job="floe", instance="growing", code="backlog"}', values: "1x60"}
+      - {series: 'floe_warning{job="floe", instance="burst", code="backlog"}', values: "0x60"}
+      - {series: 'floe_link_oldest_seconds{job="floe", instance="burst"}', values: "0+15x40 0x20"}
+      - {series: 'floe_link_oldest_seconds{job="floe", instance="behind"}', values: "0+15x60"}
+      - {series: 'floe_stream_oldest_seconds{job="floe", instance="stream", kind="node", receiver="n2"}', values: "0+15x60"}
+      - {series: 'floe_stream_oldest_seconds{job="floe", instance="burst", kind="node", receiver="n2"}', values: "0+15x8 0x52"}
+    promql_expr_test:
+      - expr: 'count by (instance) (count_over_time(ALERTS{alertname="FloeEventsWait", alertstate="firing"}[15m]))'
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{instance="growing"}', value: 1}
+          - {labels: '{instance="behind"}', value: 1}
+          - {labels: '{instance="stream"}', value: 1}

@@ -2,10 +2,14 @@ package doctest_test
 
 import (
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,6 +35,9 @@ func TestPrometheusAlertsOnEachHarmUntilItsRemedy(t *testing.T) {
 		"recreated target":  linkTargetIsRecreated,
 		"denied publisher":  grantOmitsPublishersTopic,
 		"crash loop":        nodeKeepsCrashing,
+		"evicted node":      nodeAndItsTargetVanish,
+		"slow reader":       natsReaderFallsBehind,
+		"broken stream":     streamBetweenNodesTimesOut,
 		"crashed xApp":      xAppCrashes,
 	})
 }
@@ -270,4 +277,71 @@ func xAppCrashes(t *testing.T) {
 	r.notify("undeployed")
 	r.first.Must("routes", "forget", name)
 	r.awaitRecovery()
+}
+
+func nodeAndItsTargetVanish(t *testing.T) {
+	s := startMonitoredSite(t, 5)
+	dead := s.Nodes[4]
+	s.leaveBacklog(dead)
+	dead.Kill()
+	s.scrapeRunningNodes()
+	subscriber := s.subscribe()
+	s.awaitLastingAlert(fmt.Sprintf(`alertname="FloeNodeDown",node=%q`, dead.ID))
+
+	dead.Start()
+	subscriber.WaitEvents(backlogEvents)
+	s.scrapeRunningNodes()
+	s.awaitRecovery()
+}
+
+// subscribeRaw subscribes to orders over NATS, and leaves the reading to the caller.
+func (s *monitoredSite) subscribeRaw(at *floetest.Node) net.Conn {
+	conn, err := net.Dial("tcp", at.IP+":4222")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { conn.Close() })
+	fmt.Fprintf(conn, "CONNECT {\"auth_token\":%q}\r\nSUB orders 1\r\n", strings.TrimSpace(read(s.t, at.TokenFile)))
+	floetest.Eventually(s.t, floetest.Patience, func() error {
+		if list := at.Must("clients", "--topic", "orders"); !strings.Contains(list, "nats") {
+			return fmt.Errorf("the reader has not subscribed:\n%s", list)
+		}
+		return nil
+	})
+	return conn
+}
+
+// readSlowly reads about 100 kB a second while slow is set. It keeps the connection alive, although pings reach it late.
+func readSlowly(conn net.Conn, slow *atomic.Bool) {
+	for {
+		if _, err := io.CopyN(io.Discard, conn, 100_000); err != nil {
+			return
+		}
+		fmt.Fprint(conn, "PONG\r\n")
+		if slow.Load() {
+			time.Sleep(time.Second)
+		}
+	}
+}
+
+func natsReaderFallsBehind(t *testing.T) {
+	s := startMonitoredSite(t, 1, "--nats", ":4222")
+	var slow atomic.Bool
+	slow.Store(true)
+	go readSlowly(s.subscribeRaw(s.first), &slow)
+	s.publish(s.first, 60_000)
+	s.awaitAlert(`alertname="FloeEventsWait"`)
+
+	slow.Store(false)
+	s.awaitRecovery()
+}
+
+func streamBetweenNodesTimesOut(t *testing.T) {
+	s := startMonitoredSite(t, 3, "--nats", ":4222")
+	s.subscribeRaw(s.first)
+	s.Nodes[2].Signal(syscall.SIGSTOP)
+	time.Sleep(25 * time.Second)
+	s.Nodes[2].Signal(syscall.SIGCONT)
+	s.awaitAlert(lostAlert)
+	s.awaitRecovery()
 }

@@ -17,6 +17,7 @@ import (
 func TestPrometheusStaysQuietDuringRoutineWork(t *testing.T) {
 	runSituations(t, map[string]func(*testing.T){
 		"rolling restart": nodesRestartInTurn,
+		"moving pods":     targetsVanishInTurn,
 		"far restart":     farSiteRestarts,
 		"redeployment":    subscriberIsRedeployed,
 		"readers exit":    readersExitInBurst,
@@ -37,6 +38,20 @@ func nodesRestartInTurn(t *testing.T) {
 		s.Restart()
 	}
 	subscriber.WaitEvents(len(s.Nodes) * backlogEvents)
+	s.checkStaysQuiet()
+}
+
+// As on Kubernetes, a node has no scrape target while it is away. A NATS subscriber stays connected to the first node.
+func targetsVanishInTurn(t *testing.T) {
+	s := startMonitoredSite(t, 3, "--nats", ":4222")
+	s.subscribeRaw(s.first)
+	for _, n := range s.Nodes[1:] {
+		n.Kill()
+		s.scrapeRunningNodes()
+		time.Sleep(time.Minute)
+		s.Restart()
+		s.scrapeRunningNodes()
+	}
 	s.checkStaysQuiet()
 }
 

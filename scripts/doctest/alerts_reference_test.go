@@ -34,7 +34,7 @@ A node that does not respond exports no code. 'FloeNodeDown', 'FloeNodesApart' a
 
 ## Warning codes
 
-A warning sets 'floe_warning' to 1 for its code. It does not fail 'floe status --check', and raises no alert by itself.
+A warning sets 'floe_warning' to 1 for its code. It does not fail 'floe status --check', and only 'backlog' raises an alert, 'FloeEventsWait'.
 
 | Code | What is wrong | What is at risk | What to do first |
 | --- | --- | --- | --- |

@@ -37,6 +37,7 @@ func startMonitoredSite(t *testing.T, nodes int, flags ...string) *monitoredSite
 	s.first.Must("access", "default", "deny", "--yes")
 	s.prometheus = startPrometheus(t)
 	s.scrapeRunningNodes()
+	s.watchForSilentHarm()
 	return s
 }
 
