@@ -11,15 +11,13 @@ import (
 
 // absence implements http.Config.Absence.
 func (n *Node) absence(ctx context.Context, topic string, to delivery.Recipient) error {
-	graph := n.cluster.View().Graph
-	s := graph.FindSubscription(topic, to.Identity)
+	s := n.cluster.View().Graph.FindSubscription(topic, to.Identity)
 	if s == nil {
 		return nil // redeliver reports that, after asking the leader
 	}
 	ping := func(ctx context.Context) *delivery.Failure { return n.sender.Ping(ctx, s.Proxy) }
-	failing := func(ctx context.Context) bool { return n.surveySubscriber(ctx, graph.ID(topic), s, 0).Failing }
 	alive := func(ctx context.Context) bool { return isAliveForAnyNode(ctx, n.cluster, s.Proxy) }
-	return judgeAbsence(ctx, ping, failing, alive)
+	return judgeAbsence(ctx, ping, alive)
 }
 
 // isAliveForAnyNode reports whether anything has come from a proxy's process to any node within the send timeout.
@@ -39,12 +37,16 @@ func isAliveForAnyNode(ctx context.Context, peers peercall.Peers, proxy []byte) 
 	return alive
 }
 
+// aliveWaits is how many times as long as a ping the nodes may take to find a process alive. Their response decides, and may need
+// a new TLS connection to a distant host.
+const aliveWaits = 5
+
 // judgeAbsence returns the evidence that a subscriber is absent, or nil. A ping waits behind the events of a busy process,
-// so a timeout counts only if deliveries fail too, and the process is not alive: Retry also fails an event that only takes long.
-func judgeAbsence(ctx context.Context, ping func(context.Context) *delivery.Failure, failing, alive func(context.Context) bool) error {
+// so a timeout counts only if the process is not alive.
+func judgeAbsence(ctx context.Context, ping func(context.Context) *delivery.Failure, alive func(context.Context) bool) error {
 	wait := answerWithin
 	if deadline, ok := ctx.Deadline(); ok {
-		wait = min(wait, time.Until(deadline)/10) // the rest is for the replay
+		wait = min(wait, time.Until(deadline)/10) // both questions leave four tenths for the replay
 	}
 	began := time.Now()
 	pinging, cancel := context.WithTimeout(ctx, wait)
@@ -56,13 +58,10 @@ func judgeAbsence(ctx context.Context, ping func(context.Context) *delivery.Fail
 	if time.Since(began) < wait {
 		return f.Err
 	}
-	ask := func(question func(context.Context) bool) bool {
-		asking, cancel := context.WithTimeout(ctx, wait)
-		defer cancel()
-		return question(asking)
+	asking, cancel := context.WithTimeout(ctx, aliveWaits*wait)
+	defer cancel()
+	if alive(asking) {
+		return nil
 	}
-	if ask(failing) && !ask(alive) {
-		return errors.New("it does not reply, and deliveries to it fail")
-	}
-	return nil
+	return errors.New("it does not reply, and no node has heard from its process")
 }

@@ -10,24 +10,26 @@ import (
 	"floe/transport/delivery"
 )
 
-func TestSubscriberIsAbsentIfItsPingFailsOrTimesOutWhileDeliveriesFail(t *testing.T) {
+func TestSubscriberIsAbsentIfItsPingFailsOrTimesOutWithoutASignOfLife(t *testing.T) {
+	const step, never = time.Second, time.Hour
 	timeout := &delivery.Failure{Err: context.DeadlineExceeded}
 	for name, c := range map[string]struct {
-		ping                   *delivery.Failure
-		failing, alive, absent bool
+		ping       *delivery.Failure
+		aliveAfter time.Duration
+		absent     bool
 	}{
-		"healthy":         {},
-		"restarted":       {failing: true},
-		"busy":            {ping: timeout},
-		"busy past Retry": {ping: timeout, failing: true, alive: true},
-		"just exited":     {ping: &delivery.Failure{Err: syscall.ECONNREFUSED}, alive: true, absent: true},
-		"frozen":          {ping: timeout, failing: true, absent: true},
-		"exited":          {ping: &delivery.Failure{Err: syscall.ECONNREFUSED}, absent: true},
-		"new identity":    {ping: &delivery.Failure{Class: delivery.Hard, Err: syscall.ENOENT}, absent: true},
-		"other transport": {ping: &delivery.Failure{Class: delivery.Unsupported, Err: syscall.ENOTSUP}},
+		"healthy":               {aliveAfter: never},
+		"busy":                  {ping: timeout},
+		"distant":               {ping: timeout, aliveAfter: step * 45 / 100},
+		"just exited":           {ping: &delivery.Failure{Err: syscall.ECONNREFUSED}, absent: true},
+		"frozen or host gone":   {ping: timeout, aliveAfter: never, absent: true},
+		"exited":                {ping: &delivery.Failure{Err: syscall.ECONNREFUSED}, aliveAfter: never, absent: true},
+		"new identity":          {ping: &delivery.Failure{Class: delivery.Hard, Err: syscall.ENOENT}, absent: true},
+		"replies with an error": {ping: &delivery.Failure{Class: delivery.Unwilling, Err: syscall.EINVAL}, aliveAfter: never},
+		"other transport":       {ping: &delivery.Failure{Class: delivery.Unsupported, Err: syscall.ENOTSUP}, aliveAfter: never},
 	} {
 		virtual.Test(t, func(t *testing.T) {
-			request, cancel := context.WithTimeout(t.Context(), time.Second)
+			request, cancel := context.WithTimeout(t.Context(), step)
 			defer cancel()
 			ping := func(ctx context.Context) *delivery.Failure {
 				if c.ping == timeout {
@@ -36,14 +38,20 @@ func TestSubscriberIsAbsentIfItsPingFailsOrTimesOutWhileDeliveriesFail(t *testin
 				return c.ping
 			}
 			alive := func(ctx context.Context) bool {
-				if !c.alive {
-					<-ctx.Done()
+				select {
+				case <-time.After(c.aliveAfter):
+					return true
+				case <-ctx.Done():
+					return false
 				}
-				return c.alive
 			}
-			err := judgeAbsence(request, ping, func(context.Context) bool { return c.failing }, alive)
-			if (err != nil) != c.absent || request.Err() != nil {
-				t.Errorf("%s: %v, want absent = %t; the request's error is %v", name, err, c.absent, request.Err())
+			began := time.Now()
+			err := judgeAbsence(request, ping, alive)
+			if (err != nil) != c.absent {
+				t.Errorf("%s: %v, want absent = %t", name, err, c.absent)
+			}
+			if left := step - time.Since(began); left < step/3 {
+				t.Errorf("%s: only %v is left for the replay", name, left)
 			}
 		})
 	}
