@@ -259,3 +259,19 @@ func TestEachStepOfAReplayIsLimitedAndChecksTheSubscriberOnce(t *testing.T) {
 	}
 	f.want(strings.Repeat("1", stepEvents), line("a", "2"))
 }
+
+func TestReplayChecksEachSubscriberOfAMergedFile(t *testing.T) {
+	other := `{"topic":"a","subscriber":"gone","text":"2"}` + "\n"
+	f := newFixture(t, line("a", "1")+other+line("a", "3"))
+	absent := errors.New("absent")
+	f.CheckPresent = func(_ context.Context, e api.Publish) error {
+		if *e.Subscriber == "gone" {
+			return absent
+		}
+		return nil
+	}
+	if events, err := f.removeAll(time.Hour, f.newReplay()); events != 1 || !errors.Is(err, absent) {
+		t.Errorf("replayed %d, %v", events, err)
+	}
+	f.want("1", other+line("a", "3"))
+}
