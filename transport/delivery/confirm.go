@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/topics"
 )
@@ -52,6 +53,9 @@ func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, suspects
 		}
 		return
 	}
+	p.mu.Lock()
+	p.vouched = reachable
+	p.mu.Unlock()
 	partitioned := asked && p.checkPartitioned() && !p.hub.outlastsPartition(group[0])
 	for _, r := range group {
 		if asked && (reachable || partitioned) {
@@ -85,7 +89,7 @@ const reachWindow = time.Minute
 const minPartitionSample = 5
 
 // checkPartitioned reports whether this node failed to reach more than half of the addresses that it tried recently. It
-// stores the result for [Hub.Problems].
+// stores the result for [Hub.Findings].
 func (p *reaper) checkPartitioned() bool {
 	ok, failed := p.hub.countReachable()
 	partitioned := ok+failed >= minPartitionSample && failed > ok
@@ -131,18 +135,23 @@ func (h *Hub) countReachable() (ok, failed int) {
 	return ok, failed
 }
 
-// partitionProblems reports a suspected partition of this node.
-func (h *Hub) partitionProblems() (problems []string) {
+// partitionFindings reports a suspected partition of this node. That is only a warning if another voter vouches for the
+// subscribers, because a process whose only thread works for that voter accepts no connection.
+func (h *Hub) partitionFindings() finding.List {
 	h.reaper.mu.Lock()
-	partitioned := h.reaper.partitioned
+	partitioned, vouched := h.reaper.partitioned, h.reaper.vouched
 	h.reaper.mu.Unlock()
-	if partitioned && h.reaper.checkPartitioned() {
-		ok, failed := h.countReachable()
-		problems = append(problems, fmt.Sprintf(
-			"this node can't reach %d of the %d addresses it delivered to in the last minute; "+
-				"it assumes that it is partitioned and removes no subscribers", failed, ok+failed))
+	if !partitioned || !h.reaper.checkPartitioned() {
+		return nil
 	}
-	return problems
+	if vouched {
+		return finding.Of(finding.Backlog, "this node can't reach most of the addresses it delivered to in the last minute, "+
+			"but another voter can, so their events wait; unless the subscribers are busy with long events, check this node's network")
+	}
+	ok, failed := h.countReachable()
+	return finding.Of(finding.DeliveryStuck, fmt.Sprintf(
+		"this node can't reach %d of the %d addresses it delivered to in the last minute; "+
+			"it assumes that it is partitioned and removes no subscribers", failed, ok+failed))
 }
 
 func (h *Hub) downLinks() (problems []string) {

@@ -1,10 +1,12 @@
 package delivery
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"floe/fsm"
@@ -16,6 +18,7 @@ type ailment struct {
 	*Receiver
 	condition
 	cause error
+	gone  bool // its host has refused the connection, or its process lacks the object
 }
 
 func (r *Receiver) ailment() ailment {
@@ -25,6 +28,8 @@ func (r *Receiver) ailment() ailment {
 	if !r.hub.withholds(r.serial) {
 		a.condition, a.cause = r.failures.condition(time.Now(), int(r.queue.Counts().Queued), r.queue.inFlight)
 	}
+	last := r.failures.last.failure
+	a.gone = last.Class == Hard || errors.Is(last.Err, syscall.ECONNREFUSED)
 	return a
 }
 
@@ -64,23 +69,39 @@ func (a ailment) String() string {
 
 var uuid = regexp.MustCompile(`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
 
+// uuidGroup stands for the absent subscribers of a topic whose identity is a UUID, and which agree in ailment.gone.
+type uuidGroup struct {
+	topic string
+	gone  bool
+}
+
+// describe advises a removal, which discards the backlog, only for subscribers that are gone. A timeout does not show that:
+// a process whose only thread works for another node accepts no connection.
+func (g uuidGroup) describe(names []string) string {
+	const format = "durable topic %q collects events for %s subscribers whose identity is a UUID (%d, such as %q); " +
+		"a program that returns with a new UUID does not get them: give it a stable identity"
+	if g.gone {
+		return fmt.Sprintf(format, g.topic, "absent", len(names), names[0]) + ", and remove the old ones with floe unsubscribe"
+	}
+	return fmt.Sprintf(format, g.topic, "busy or unreachable", len(names), names[0])
+}
+
 // waitingWarnings describes the durable subscribers whose events wait, but are not harmed yet. The texts have no counts
 // or times, so that the warnings of several nodes can be merged.
 func waitingWarnings(ailments []ailment) []string {
 	var warnings, collections []string
-	random := map[string][]string{} // by topic
+	random := map[uuidGroup][]string{}
 	for _, a := range ailments {
 		switch {
 		case a.condition == absent && uuid.MatchString(a.label()):
-			random[a.name] = append(random[a.name], a.label())
+			group := uuidGroup{topic: a.name, gone: a.gone}
+			random[group] = append(random[group], a.label())
 		case a.condition != stuck:
 			warnings = append(warnings, a.String())
 		}
 	}
-	for topic, names := range random {
-		collections = append(collections, fmt.Sprintf("durable topic %q collects events for absent subscribers whose identity is a UUID "+
-			"(%d, such as %q); a program that returns with a new UUID does not get them: give it a stable identity, and remove "+
-			"the old ones with floe unsubscribe", topic, len(names), names[0]))
+	for group, names := range random {
+		collections = append(collections, group.describe(names))
 	}
 	return slices.Concat(shorten(warnings, "durable subscribers do not take their events"), shorten(collections, "topics do so"))
 }

@@ -13,7 +13,7 @@ func (h *Hub) Findings() (all finding.List) {
 	all.Add(finding.DeliveryStuck, h.copyProblems()...)
 	all.Add(finding.EventsStranded, h.budget.health.setAsideProblems()...)
 	all.Add(finding.Spool, h.budget.health.problems()...)
-	all.Add(finding.DeliveryStuck, h.partitionProblems()...)
+	all = append(all, h.partitionFindings()...)
 	all.Add(finding.Backlog, waitingWarnings(ailments)...)
 	return all
 }

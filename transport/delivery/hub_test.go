@@ -415,6 +415,28 @@ func TestPartitionedNodeRemovesNoSubscribers(t *testing.T) {
 	})
 }
 
+func TestSuspectedPartitionIsAWarningIfAnotherVoterVouches(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g, o := newGroup(), newOpener()
+		g.create("a")
+		for i := range 6 {
+			id := fmt.Sprint(i)
+			g.subscribe("a", id)
+			o.setFail(id, &Failure{Unreachable, context.DeadlineExceeded})
+		}
+		vouch := func(context.Context, []byte) (reachable, asked bool) {
+			time.Sleep(time.Second) // until all have failed
+			return true, true
+		}
+		h := start(t, Config{Group: g, Opener: o, FirstDelay: time.Hour, MaxDelay: time.Hour, Confirm: vouch})
+		h.Topic("a").Publish(event("x", nil), nil)
+		time.Sleep(10 * time.Second)
+		if found := h.Findings(); len(found) != 1 || len(found.Warnings()) != 1 || !strings.Contains(found[0].Text, "another voter can") {
+			t.Errorf("got %q, want one warning", found)
+		}
+	})
+}
+
 func TestFailedRemovalIsRetriedUntilReceiverRecovers(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, o := newGroup(), newOpener()

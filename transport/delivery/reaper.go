@@ -23,6 +23,7 @@ type reaper struct {
 	idle        map[*Receiver]Failure // waiting for a ping
 	exhausted   map[*Receiver]Failure // waiting for their event to be set aside
 	partitioned bool
+	vouched     bool // another voter has reached the address that was checked last
 
 	suspectAdded, confirmedAdded, idleAdded, exhaustedAdded wake.Signal // notified when the sets above grow
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -162,6 +163,27 @@ func TestAbsentSubscribersWithAUUIDAreCountedByTopic(t *testing.T) {
 		}
 		run.wantStatus("", "is a UUID (2,")
 	})
+}
+
+func TestStatusAdvisesToUnsubscribeOnlyASubscriberThatIsGone(t *testing.T) {
+	const name = "0b9f6c1e-51a1-4c0e-9d53-7d1f0e5a2b44"
+	for failure, want := range map[Failure]bool{
+		{Unreachable, syscall.ECONNREFUSED}:   true,
+		{Hard, errors.New("no such object")}:  true,
+		{Unreachable, os.ErrDeadlineExceeded}: false,
+		{Unreachable, syscall.EHOSTUNREACH}:   false,
+	} {
+		withDurableTopic(t, func(t *testing.T, run *durableRun) {
+			run.g.subscribe("a", name)
+			run.acknowledged("a", 0, 1)
+			r, _ := run.opener.receivers.Load("a/" + name)
+			r.(*Receiver).Fail(failure)
+			run.wantStatus("", name)
+			if got := strings.Join(run.Warnings(), "\n"); strings.Contains(got, "floe unsubscribe") != want {
+				t.Errorf("%v: got %q, want the advice = %t", failure.Err, got, want)
+			}
+		})
+	}
 }
 
 func TestTakeOverEndsAFailureAndKeepsWhatAStalePublisherAdds(t *testing.T) {
