@@ -54,18 +54,19 @@ func (p *Prober) currentReceivers() receivers {
 }
 
 // silentReceivers returns the receivers that this node votes to withdraw. A node that reaches no E2T cannot tell what the
-// senders reach, so it votes for none. That lasts for reportTTL more, because the hosts do not all return at once.
-// p.mu must be held.
+// senders reach, so it votes only for those that are already withdrawn: a missing vote would restore them. That lasts for
+// reportTTL more, because the hosts do not all return at once. p.mu must be held.
 func (p *Prober) silentReceivers(now time.Time) (silent []string) {
 	r := p.currentReceivers()
 	mayRespond := func(e2t string) bool { return p.observer.State(e2t).Last != reach.Silent }
 	if len(r.e2ts) > 0 && !slices.ContainsFunc(r.e2ts, mayRespond) {
 		p.cutOff = now
 	}
+	candidates := r.withdrawable
 	if now.Sub(p.cutOff) < reportTTL {
-		return nil
+		candidates = p.config.Group.View().Routes.Facts.Unreachable()
 	}
-	for _, e := range r.withdrawable {
+	for _, e := range candidates {
 		if p.observer.State(e).Silent() {
 			silent = append(silent, e)
 		}

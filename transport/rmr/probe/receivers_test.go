@@ -320,8 +320,33 @@ func TestSilentXAppIsWithdrawnWhileTheHostOfAnyE2TResponds(t *testing.T) {
 		g.expectRoutes(t, 2*time.Second, withoutACopy)
 		g.cut(syscall.ECONNREFUSED, "f:1")
 		g.expectRoutes(t, time.Minute, withoutACopy)
-		g.cut(syscall.EHOSTUNREACH, "f:1")
-		g.expectRoutes(t, 2*time.Second, allCopies)
+	})
+}
+
+func TestWithdrawnXAppStaysOutWhileNoE2TRespondsUntilItRespondsItself(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := startCutRIC(t)
+		g.cut(syscall.EHOSTUNREACH, "a:1")
+		g.expectRoutes(t, 2*time.Second, withoutACopy)
+		before := g.View().TableVersion()
+		for _, silent := range [][]string{{"e:1", "f:1"}, {"b:1", "e:1", "f:1"}} { // the E2Ts restart; floe is cut off
+			g.cut(syscall.EHOSTUNREACH, silent...)
+			g.expectRoutes(t, time.Minute, withoutACopy)
+			for _, endpoint := range silent {
+				g.unreachable.Delete(endpoint)
+			}
+			g.expectRoutes(t, time.Minute, withoutACopy)
+		}
+		if got := g.View().TableVersion(); got != before {
+			t.Errorf("the table went from version %d to %d", before, got)
+		}
+
+		g.cut(syscall.EHOSTUNREACH, "e:1", "f:1")
+		g.expectRoutes(t, time.Minute, withoutACopy)
+		g.unreachable.Delete("a:1")
+		g.expectRoutes(t, time.Second, allCopies)
+		g.cut(syscall.EHOSTUNREACH, "a:1")
+		g.expectRoutes(t, time.Minute, allCopies)
 		g.unreachable.Delete("e:1")
 		g.expectRoutes(t, reportTTL+2*time.Second, withoutACopy)
 	})
