@@ -40,13 +40,30 @@ func TestEmptyListsRemoveNothingThatIsAlive(t *testing.T) {
 		p.restartDatabase()
 		p.restartAppmgr()
 		p.after(expireTime+settleTime, everything)
-		p.wantProblems("a (a:1)", "E2T e:1, RAN g at e:1", "subscription 1 of a:1")
+		p.wantProblems("a (a:1)", "E2T e:1, RAN g at e:1")
+		p.wantWarnings("subscription 1 of a:1")
 		if p.g.View().TableVersion() != version {
 			t.Error("the table changed in between")
 		}
 		p.deregister("a")
 		p.deleteE2T("e")
 		p.wantProblems()
+		p.wantWarnings()
+	})
+}
+
+func TestIDThatAnXAppRegistersItselfKeepsItsRouteAndIsOnlyAWarning(t *testing.T) {
+	inRunningRIC(t, func(p *platform) {
+		p.wantWarnings()
+		for range 3 {
+			p.subscribe(61001, "a")
+			p.edit(func() { delete(p.subs, 61001) }) // submgr does not know of the call
+			p.after(time.Minute, "1>a 61001>a E2T>e g>e xApp>a")
+			p.wantProblems()
+		}
+		p.after(settleTime, "1>a 61001>a E2T>e g>e xApp>a")
+		p.wantProblems()
+		p.wantWarnings("subscription 61001 of a:1; an xApp may have registered")
 	})
 }
 
@@ -127,10 +144,12 @@ func TestListsUndoCallsOnlyIfTheyLastAndTheApplicationRuns(t *testing.T) {
 			p.after(29*time.Second, "3>b 3>c E2T>f g>f")
 		}
 		p.after(2*time.Second, "2>b 3>b 3>c E2T>e E2T>f g>e h>e")
-		p.wantProblems("remove it at appmgr: xApp a:1", "floe routes forget 'subscription 3 of c:1'")
+		p.wantProblems("remove it at appmgr: xApp a:1")
+		p.wantWarnings("floe routes forget 'subscription 3 of c:1'")
 		p.setDown("a", false)
 		p.register("a")
-		p.wantProblems("subscription 3 of c:1")
+		p.wantProblems()
+		p.wantWarnings("subscription 3 of c:1")
 	})
 }
 

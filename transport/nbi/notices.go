@@ -79,13 +79,16 @@ func (f *follower) logTransitions(before, after inventory.Items) {
 }
 
 // Problems names the managers whose requests keep failing, and the lasting differences from their lists.
-func (s *Sources) Problems() []string {
+func (s *Sources) Problems() []string { return s.Findings().Problems() }
+
+// Findings returns the texts of [Sources.Problems] with their codes, and a warning for the subscriptions that submgr does not
+// list. Those are no problem, because an xApp may register an id of its own.
+func (s *Sources) Findings() (all finding.List) {
 	s.notices.mu.Lock()
 	defer s.notices.mu.Unlock()
-	var all []string
 	for _, source := range slices.Sorted(maps.Keys(s.notices.failures)) {
 		if text := s.notices.failures[source]; text != "" {
-			all = append(all, text)
+			all.Add(finding.RICInventory, text)
 		}
 	}
 	for _, f := range s.followers() {
@@ -97,19 +100,29 @@ func (s *Sources) Problems() []string {
 			return current[it].State != derive.Active && current[it].State != derive.Merged
 		})
 		if len(kept) > 0 {
-			all = append(all, "what "+f.manager+" does not list keeps its routes while it is reachable, "+
-				"or until a call deletes it: "+describe(kept)+
-				"; remove what is obsolete by its name, as in floe routes forget '"+kept[len(kept)-1].String()+"'")
+			all = append(all, keptFinding(f.manager, kept))
 		}
 		missing := slices.DeleteFunc(slices.Clone(s.notices.missing[f.manager]), func(it derive.Item) bool {
 			return current[it].State.Held()
 		})
 		if len(missing) > 0 {
-			all = append(all, "what "+f.manager+" still lists after a call removed it has no routes while it is unreachable; "+
+			all.Add(finding.RICInventory, "what "+f.manager+" still lists after a call removed it has no routes while it is unreachable; "+
 				"start it, or remove it at "+f.manager+": "+describe(missing))
 		}
 	}
 	return all
+}
+
+// keptFinding describes the items that have routes although their manager does not list them.
+func keptFinding(manager string, kept []derive.Item) finding.Finding {
+	last := kept[len(kept)-1]
+	text := "what " + manager + " does not list keeps its routes while it is reachable, or until a call deletes it: " + describe(kept)
+	remedy := "remove what is obsolete by its name, as in floe routes forget '" + last.String() + "'"
+	if last.Kind == derive.SubscriptionItem { // submgr lists no other kind
+		return finding.Finding{Code: finding.Advice,
+			Text: text + "; an xApp may have registered such an id itself, as for control answers, and then needs it; otherwise " + remedy}
+	}
+	return finding.Finding{Code: finding.RICInventory, Text: text + "; " + remedy}
 }
 
 // Problems describes what an operator should know about the derived routes.

@@ -242,3 +242,11 @@ func (p *platform) wantProblems(texts ...string) {
 		p.t.Errorf("problems %q, want %q", got, texts)
 	}
 }
+
+// wantWarnings is like wantProblems, for the warnings of the polls.
+func (p *platform) wantWarnings(texts ...string) {
+	p.t.Helper()
+	if got := p.sources.Findings().Warnings(); !slices.EqualFunc(got, texts, strings.Contains) {
+		p.t.Errorf("warnings %q, want %q", got, texts)
+	}
+}

@@ -25,7 +25,7 @@ func (n *Node) makeStatus() error {
 	s.add("--routes-file", finding.Routes, n.files.routes.Problems)
 	s.add("the RMR receivers", finding.AppUnreachable, n.prober.ReceiverProblems)
 	s.addMixed("the RIC inventory", func() finding.List { return nbi.Findings(view().Routes.Facts) })
-	s.add("the polls of the RIC's managers", finding.RICInventory, n.sources.Problems)
+	s.addMixed("the polls of the RIC's managers", n.sources.Findings)
 	s.add("the calls from the RIC's managers", finding.RICInventory, n.nbi.Problems)
 	s.addMixed("the route tables", func() finding.List { return manager.Findings(view()) })
 	s.addMixed("the distribution of routes", n.manager.Findings)
