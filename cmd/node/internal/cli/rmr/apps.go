@@ -149,5 +149,8 @@ func printForgotten(s *command.Session, gone api.ForgottenApp, err error) error 
 		for _, id := range gone.Subscriptions {
 			s.Linef("removed the routes of subscription %d to %s", id, gone.Name)
 		}
+		if isApplication := gone.Registered || len(gone.Subscriptions) > 0; isApplication {
+			console.Fprintf(s.Err, "note: an xApp that appmgr still lists keeps its other routes until it is undeployed\n")
+		}
 	})
 }
