@@ -17,8 +17,10 @@ import (
 )
 
 const (
-	// rpcTimeout limits one request to one address. See ask for what distance adds.
+	// rpcTimeout limits a request to one address that must detect a frozen node. See ask for what distance adds.
 	rpcTimeout = 2 * time.Second
+	// queuedTimeout replaces it for the other requests, which wait behind the seconds of events that links keep in flight.
+	queuedTimeout = 15 * time.Second
 	// discoverTimeout replaces it for an unknown cluster, because that request is not repeated.
 	discoverTimeout = 4 * time.Second
 	// nextAfter is how long an unresponsive address delays the request to the next one.
@@ -67,11 +69,7 @@ func (f *Federation) call(ctx context.Context, address, clusterID, method string
 	if err != nil {
 		return r, err
 	}
-	timeout := rpcTimeout
-	if clusterID == "" {
-		timeout = discoverTimeout
-	}
-	reply, expired, err := f.ask(ctx, address, method, body, timeout)
+	reply, expired, err := f.ask(ctx, address, method, body, replyTimeout(ctx, clusterID, method))
 	if err == nil {
 		err = json.Unmarshal(reply, &r)
 	}
@@ -93,6 +91,21 @@ func (f *Federation) call(ctx context.Context, address, clusterID, method string
 		f.config.Redial(address) // a load balancer may choose a better node
 	}
 	return response{}, &addressError{address, err}
+}
+
+// replyTimeout returns how long a request waits for its reply. A caller with a deadline, such as a user's command, keeps
+// enough time to report which addresses were silent.
+func replyTimeout(ctx context.Context, clusterID, method string) time.Duration {
+	deadline, limited := ctx.Deadline()
+	switch {
+	case clusterID == "":
+		return discoverTimeout
+	case method == nodeMethod:
+		return rpcTimeout
+	case limited:
+		return min(max(time.Until(deadline)/3, rpcTimeout), queuedTimeout)
+	}
+	return queuedTimeout
 }
 
 // ask waits for a connection, and then for the reply. The reply gets timeout plus the time that the connection took to

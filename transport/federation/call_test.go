@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/federation"
@@ -128,4 +129,39 @@ func TestUnreachableClusterIsReportedInOneLineWithTheGivenAddressFirst(t *testin
 			t.Errorf("error = %q", err)
 		}
 	})
+}
+
+func TestLookupWaitsBehindAFullLineUnlessItsCallerCannot(t *testing.T) {
+	for name, c := range map[string]struct {
+		queue, deadline, took time.Duration
+		want                  error
+	}{
+		"full line":          {queue: 9 * time.Second, took: 9 * time.Second},
+		"frozen node":        {queue: time.Hour, took: 15 * time.Second, want: federation.ErrUnreachable},
+		"command":            {queue: time.Hour, deadline: 5 * time.Second, took: 2 * time.Second, want: federation.ErrUnreachable},
+		"command with time":  {queue: 9 * time.Second, deadline: 30 * time.Second, took: 9 * time.Second},
+		"very long deadline": {queue: time.Hour, deadline: time.Hour, took: 15 * time.Second, want: federation.ErrUnreachable},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				west, east := twoClusters(t, fsm.Version7, "far:1")
+				west.nodes.Store("far:1", map[string]handler{"federation.topic": func(ctx context.Context, _ string, body []byte) ([]byte, error) {
+					if !wake.After(ctx, c.queue) {
+						return nil, ctx.Err()
+					}
+					return east.Ask(ctx, "e1:1", "federation.topic", body)
+				}})
+				f, ctx := west.start("no gateway", federation.Config{}), t.Context()
+				if c.deadline > 0 {
+					var cancel context.CancelFunc
+					ctx, cancel = context.WithTimeout(ctx, c.deadline)
+					defer cancel()
+				}
+				began := time.Now()
+				if _, err := f.Topic(ctx, "east", "b"); !errors.Is(err, c.want) || time.Since(began) != c.took {
+					t.Errorf("got %v after %v, want %v after %v", err, time.Since(began), c.want, c.took)
+				}
+			})
+		})
+	}
 }
