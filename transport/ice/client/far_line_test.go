@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/topics"
@@ -38,7 +39,10 @@ type farNode struct {
 	dedupe   *Dedupe
 	conns    []net.Conn
 
-	downUntil time.Time // no connection can be made before then
+	slowLookup bool         // a lookup waits behind the requests on the line
+	free       time.Time    // when the last request has left the line
+	pacedRate  atomic.Int64 // a copy of rate for the senders' connections
+	downUntil  time.Time    // no connection can be made before then
 	// isFull, if set, reports whether to refuse a request that has arrived in order.
 	isFull func(*proto.Request) bool
 
@@ -54,6 +58,7 @@ func newFarNode(t *testing.T, rate int, trip time.Duration) *farNode {
 	l := memnet.Listen(t)
 	f := &farNode{t: t, rate: rate, trip: trip, limit: proto.DefaultMaxSize, dedupe: NewDedupe(0), arrived: map[string]time.Time{}}
 	f.endpoint = proto.Endpoint{Type: proto.EndpointTCP, Host: "127.0.0.1", Port: int32(l.Addr().(*net.TCPAddr).Port)}
+	f.setRate(rate)
 	f.set(nil, f.endpoint)
 	f.wg.Go(func() {
 		for nc, err := l.Accept(); err == nil; nc, err = l.Accept() {
@@ -70,6 +75,24 @@ func (f *farNode) with(do func()) { f.mu.Lock(); defer f.mu.Unlock(); do() }
 func (f *farNode) MessageSizeMax(string) (limit int) {
 	f.with(func() { limit = f.limit })
 	return limit
+}
+
+func (f *farNode) setRate(rate int) {
+	f.with(func() { f.rate = rate })
+	f.pacedRate.Store(int64(rate))
+}
+
+func (f *farNode) LinkProxy(ctx context.Context, cluster string, topic topics.ID) (proto.Proxy, error) {
+	var wait time.Duration
+	f.with(func() {
+		if f.slowLookup {
+			wait = max(0, time.Until(f.free)) + f.trip
+		}
+	})
+	if wait > 0 && !wake.After(ctx, wait) {
+		return proto.Proxy{}, ctx.Err()
+	}
+	return f.clusters.LinkProxy(ctx, cluster, topic)
 }
 
 func (f *farNode) cut() {
@@ -125,6 +148,7 @@ func (f *farNode) serve(nc net.Conn) {
 			f.bytes, f.messages = f.bytes+h.Size, f.messages+1
 			f.peakBytes, f.peak, f.largest = max(f.peakBytes, f.bytes), max(f.peak, f.messages), max(f.largest, h.Size)
 			free = time.Now().Add(max(0, time.Until(free)) + time.Duration(h.Size)*time.Second/time.Duration(f.rate))
+			f.free = free
 			forth <- delayed{free.Add(f.trip / 2), message, h.Size}
 		})
 	}
@@ -197,7 +221,7 @@ func (f *farNode) unlinkedSender(c Config, hub delivery.Config, budget delivery.
 		if err != nil || f.buffered {
 			return nc, err
 		}
-		return &pacedConn{Conn: nc, rate: f.rate}, nil
+		return &pacedConn{Conn: nc, rate: &f.pacedRate}, nil
 	}
 	return st
 }
@@ -211,12 +235,12 @@ func (f *farNode) asIceStorm() topics.Remote {
 // pacedConn blocks its writer as TCP does on a line of that rate.
 type pacedConn struct {
 	net.Conn
-	rate   int
+	rate   *atomic.Int64
 	sentAt atomic.Int64 // when the last written byte leaves, in Unix nanoseconds
 }
 
 func (c *pacedConn) timeOf(bytes int) time.Duration {
-	return time.Duration(bytes) * time.Second / time.Duration(c.rate)
+	return time.Duration(bytes) * time.Second / time.Duration(c.rate.Load())
 }
 
 func (c *pacedConn) queued() time.Duration { return max(0, time.Until(time.Unix(0, c.sentAt.Load()))) }
@@ -228,7 +252,9 @@ func (c *pacedConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *pacedConn) Unacked() (int, error)     { return int(c.queued().Seconds() * float64(c.rate)), nil }
+func (c *pacedConn) Unacked() (int, error) {
+	return int(c.queued().Seconds() * float64(c.rate.Load())), nil
+}
 func (*pacedConn) Info() (tcpinfo.Info, error) { return tcpinfo.Info{}, nil }
 
 // saturate links further topics, and gives them that many events of 4 KiB in all.

@@ -14,7 +14,11 @@ type lineCase struct {
 	Proxy    bool          // at the sending site, with unlimited buffers
 	Cut      time.Duration // the length of one outage, or 0
 	IceStorm bool
-	Links    []linkCase
+	// FirstRate, if not 0, is the rate before the line changes to Rate.
+	FirstRate int
+	// Lookup sends each lookup of a link's target over the line. The first link then starts only once the others fill it.
+	Lookup bool
+	Links  []linkCase
 }
 
 type linkCase struct {
@@ -22,6 +26,7 @@ type linkCase struct {
 	Size    int           // of an event's payload
 	Pause   time.Duration // between two events that are published, or that a full target accepts
 	Durable bool
+	Burst   int // if not 0, a steady link publishes this many events at once, at the same average rate
 }
 
 type linkLoad string
@@ -72,7 +77,14 @@ func drawLine(seed uint64) lineCase {
 		if l.Load == steadyLoad || l.Load == refusedLoad {
 			l.Pause = max(10*time.Millisecond, time.Duration(between(3, 10))*c.pauseAtShare(*l))
 		}
+		if l.Load == steadyLoad && oneIn(3) {
+			l.Burst = between(1, max(1, int(2*time.Second/l.Pause)))
+		}
 	}
+	if oneIn(3) {
+		c.FirstRate = between(c.Rate/3, c.Rate*3)
+	}
+	c.Lookup = !c.IceStorm && oneIn(2)
 	return c
 }
 
@@ -146,4 +158,14 @@ func (c lineCase) longestDelay(load linkLoad) time.Duration {
 	}
 	turns := 1 + c.count(quietLoad) + 2*c.count(steadyLoad) // however many links are saturated
 	return crossing + c.timeOf(turns*c.request())
+}
+
+// timeOfBursts returns how long the largest burst takes at its link's share of the line.
+func (c lineCase) timeOfBursts() (longest time.Duration) {
+	for _, l := range c.Links {
+		if l.Burst > 0 {
+			longest = max(longest, time.Duration(l.Burst)*c.pauseAtShare(l))
+		}
+	}
+	return longest
 }

@@ -41,6 +41,9 @@ func TestSimulatedLines(t *testing.T) {
 		}},
 		"crowded":          {Rate: 16e3, Trip: oceanTrip, Links: append(slices.Repeat([]linkCase{saturated}, 16), quiet)},
 		"crowded and fast": {Rate: 2e6, Trip: oceanTrip, Links: append(slices.Repeat([]linkCase{saturated}, 16), quiet)},
+		"late start":       {Rate: 125e3, Trip: oceanTrip, Proxy: true, Lookup: true, Links: []linkCase{quiet, saturated}},
+		"slower line":      {FirstRate: 400e3, Rate: 125e3, Trip: oceanTrip, Proxy: true, Links: []linkCase{quiet, saturated}},
+		"bursts":           {Rate: 1e6, Trip: oceanTrip, Links: []linkCase{{Load: steadyLoad, Size: 2000, Pause: 10 * time.Millisecond, Burst: 200}}},
 		"full target":      {Rate: 2e6, Trip: oceanTrip, Links: []linkCase{refused}},
 	} {
 		memnet.Run(t, name, func(t *testing.T) { simulateLine(t, c) })
@@ -55,6 +58,12 @@ func simulateLine(t *testing.T, c lineCase) {
 	t.Logf("%+v", c)
 	r := startLine(t, c)
 	delay := c.longestDelay(steadyLoad)
+	if c.FirstRate > 0 {
+		r.far.setRate(c.FirstRate)
+		r.publishFor(5*time.Second + 4*c.Trip)
+		r.far.setRate(c.Rate)
+		r.publishFor(10*time.Second + 6*delay) // for what was sent, and what was published, at the old rate
+	}
 	if c.Cut > 0 {
 		r.publishFor(2*time.Second + 4*c.Trip)
 		r.far.with(func() { r.far.downUntil = time.Now().Add(c.Cut) })
@@ -62,6 +71,11 @@ func simulateLine(t *testing.T, c lineCase) {
 		r.publishFor(3 * c.Cut) // for the outage, the backoff, and the backlog of both
 	}
 	r.publishFor(2*time.Second + 10*c.Trip + delay)
+	if c.Lookup {
+		r.links[0].waits = false
+		r.links[0].due = time.Now()
+		r.publishFor(2*time.Second + 10*c.Trip + 3*delay)
+	}
 
 	settled := time.Now()
 	r.publishFor(5*time.Second + 2*delay)
@@ -91,6 +105,7 @@ type linkRun struct {
 	linkCase
 	topic  string
 	due    time.Time // of the next event
+	waits  bool      // it publishes nothing yet
 	events []eventTimes
 	next   int // the number after the newest event that has arrived
 }
@@ -104,6 +119,7 @@ func startLine(t *testing.T, c lineCase) *lineRun {
 		r.far.buffered = c.Proxy
 		r.far.serial = c.IceStorm
 		r.far.isFull = r.isFull
+		r.far.slowLookup = c.Lookup
 	})
 	hub := delivery.Config{Interval: time.Minute, FirstDelay: 50 * time.Millisecond, ReapEvery: time.Second}
 	r.near = r.far.unlinkedSender(Config{}, hub, delivery.BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30, Sync: time.Second})
@@ -119,7 +135,7 @@ func startLine(t *testing.T, c lineCase) *lineRun {
 			r.near.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: topic, Durable: true}})
 		}
 		r.near.group.must(fsm.Link{From: topic, Remote: &target})
-		r.links = append(r.links, &linkRun{linkCase: l, topic: topic, due: time.Now()})
+		r.links = append(r.links, &linkRun{linkCase: l, topic: topic, due: time.Now(), waits: c.Lookup && i == 0})
 	}
 	r.near.Resume()
 	return r
@@ -161,6 +177,9 @@ func (r *lineRun) backlog() int { return min(3*r.window()+2*r.Rate+2*r.bytesIn(r
 func (r *lineRun) publishFor(d time.Duration) {
 	backlog := r.backlog() / max(1, r.count(saturatedLoad))
 	isDue := func(l *linkRun) bool {
+		if l.waits {
+			return false
+		}
 		if l.hasBacklog() {
 			return (len(l.events)-l.next)*l.wireSize() < backlog
 		}
@@ -171,7 +190,9 @@ func (r *lineRun) publishFor(d time.Duration) {
 			for isDue(l) {
 				r.near.Topic(l.topic).Publish(sized(l.topic+"/"+strconv.Itoa(len(l.events)), l.Size), nil)
 				l.events = append(l.events, eventTimes{published: time.Now()})
-				l.due = l.due.Add(l.Pause)
+				if burst := max(1, l.Burst); len(l.events)%burst == 0 {
+					l.due = l.due.Add(time.Duration(burst) * l.Pause)
+				}
 			}
 		}
 		time.Sleep(50 * time.Millisecond)
@@ -217,7 +238,7 @@ func (r *lineRun) checkDelays(since time.Time) {
 				longest = max(longest, e.arrived.Sub(e.published))
 			}
 		}
-		if limit := r.longestDelay(l.Load); longest > limit {
+		if limit := r.longestDelay(l.Load) + r.timeOfBursts(); longest > limit {
 			r.t.Errorf("delay: an event of %s link %s took %v, want at most %v", l.Load, l.topic, longest, limit)
 		}
 	}
