@@ -86,6 +86,37 @@ func TestStreamsBehindNginx(t *testing.T) {
 	}
 }
 
+func TestCommandsFailOverBehindNginx(t *testing.T) {
+	t.Parallel()
+	c := floetest.StartCluster(t, 3)
+	first := c.Followers()[0]
+	first.Must("create", "A")
+	addresses := []string{startNginx(t, first), startNginx(t, c.WaitLeader())}
+	proxies := "--addr=" + strings.Join(addresses, ",")
+	sub := peers.Server(t, floetest.Binary(), "sub", "A", proxies, "--timeout=1m")
+	awaitNotice := func(want string) {
+		t.Helper()
+		floetest.Eventually(t, floetest.Patience, func() error {
+			if sub.Ended() {
+				t.Fatalf("floe sub ended: %s", sub.Stderr())
+			}
+			if !strings.Contains(sub.Stderr(), want) {
+				return fmt.Errorf("floe sub printed %q, want %q", sub.Stderr(), want)
+			}
+			return nil
+		})
+	}
+	awaitNotice("subscribed")
+
+	first.Kill()
+	awaitNotice("resumed on " + addresses[1])
+	for _, command := range []string{"topics", "create B", "pub A hello"} {
+		if out := floetest.Floe(t, append(strings.Fields(command), proxies, "--timeout=1m")...); out.Exit != 0 {
+			t.Errorf("floe %s: %v", command, out)
+		}
+	}
+}
+
 func TestPageBehindNginx(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1", "--allow-host=floe.test")

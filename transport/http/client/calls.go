@@ -322,7 +322,7 @@ func (c *Client) probe(ctx context.Context, path string) error {
 		reason, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // a partial reason will do
 		return &api.Error{Kind: api.NotReady, Message: "not ready: " + strings.TrimSpace(string(reason))}
 	}
-	return responseError(address, response)
+	return responseError(address, r, response)
 }
 
 // checkText rejects text that is not valid UTF-8, because JSON encoding would silently replace the invalid bytes.

@@ -3,7 +3,8 @@
 // A client tries the configured nodes in order. It skips a node that refuses the connection immediately, and an
 // unresponsive one after its share of the timeout. Later calls and streams start at the address after an unresponsive
 // node, so keep one client for all calls. Before it sends a change, it checks that the node responds, so that a dead
-// node is reported as unreachable rather than as an unknown outcome.
+// node is reported as unreachable rather than as an unknown outcome. A proxy's 502, 503 or 504 counts as a broken
+// connection.
 //
 // Use errors.As to get the *[api.Error] from an error, and act on its Kind. An error of kind [api.Unreachable] also
 // wraps the *net.OpError that caused it, if there is one.
@@ -39,11 +40,15 @@ const (
 	// answerLimit and lineLimit are the maximum sizes in bytes of a response and of one line of a stream.
 	answerLimit = 256 << 20
 	lineLimit   = 64 << 20
+	// idleConnections is how many connections to a node are kept for later calls. Each concurrent call beyond that
+	// closes its connection, whose local port then stays in use for a minute.
+	idleConnections = 128
 )
 
 // Config configures a [Client].
 type Config struct {
 	// Addresses lists the HTTP listeners of one or more nodes, as host:port, http://host:port or https://host:port.
+	// Always give the port: unlike the command line, which assumes 7480, the client assumes 80, or 443 with TLS.
 	Addresses []string
 	// TLS configures HTTPS and makes it the default for addresses without a scheme. If it is nil, the default is HTTP,
 	// and https:// addresses are verified with the system's root CAs.
@@ -95,7 +100,7 @@ func New(config Config) *Client {
 	}
 	transport := &http.Transport{
 		DialContext:         (&resolve.Dialer{}).DialContext,
-		MaxIdleConnsPerHost: 2,
+		MaxIdleConnsPerHost: idleConnections,
 		IdleConnTimeout:     30 * time.Second,
 		TLSClientConfig:     config.TLS,
 	}
@@ -216,7 +221,7 @@ func (c *Client) start(ctx context.Context, address string, r request) (*http.Re
 		if response.StatusCode == http.StatusPreconditionRequired && response.Header.Get(undoHeader) != "" {
 			return nil, c.readUndo(address, response)
 		}
-		return nil, responseError(address, response)
+		return nil, responseError(address, r, response)
 	}
 	if r.fromMember && response.Header.Get("Floe-Member") == "false" {
 		defer response.Body.Close()
@@ -241,7 +246,7 @@ func (c *Client) build(ctx context.Context, address string, r request) (*http.Re
 	if scheme == "" && c.config.TLS != nil {
 		scheme = "https"
 	}
-	u := url.URL{Scheme: cmp.Or(scheme, "http"), Host: host, Path: r.path, RawQuery: query.Encode()}
+	u := url.URL{Scheme: cmp.Or(scheme, "http"), Host: strings.TrimRight(host, "/"), Path: r.path, RawQuery: query.Encode()}
 	body, kind, err := encode(r.body)
 	if err != nil {
 		return nil, err
@@ -319,11 +324,19 @@ func (c *Client) reportStale(h http.Header) {
 }
 
 // responseError converts a response other than 2xx to an error.
-func responseError(address string, response *http.Response) error {
+func responseError(address string, r request, response *http.Response) error {
 	body, _ := io.ReadAll(io.LimitReader(response.Body, 1<<20)) // a partial body is good enough
 	var e api.ErrorBody
 	if json.Unmarshal(body, &e) == nil && e.Error != nil && e.Error.Kind != "" {
+		if e.Error.Kind == api.Timeout && !r.change { // the node may be catching up after a restart
+			e.Error.Elsewhere = true
+		}
 		return e.Error
+	}
+	switch response.StatusCode {
+	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		// This is how a proxy reports a broken connection. It may have forwarded the request.
+		return transportError(address, r, fmt.Errorf("a proxy answered %s", response.Status))
 	}
 	text := strings.TrimSpace(string(body[:min(len(body), 200)]))
 	if strings.Contains(text, "HTTP request to an HTTPS server") {

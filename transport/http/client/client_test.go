@@ -20,11 +20,12 @@ import (
 	"go.uber.org/goleak"
 
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(virtual.TempInMemory{M: m}) }
 
 // refused returns an address that refuses connections.
 func refused(t *testing.T) string {
@@ -96,6 +97,8 @@ func TestAddressesAreTriedInTurn(t *testing.T) {
 			"silent":    {silent(t), good},
 			"no quorum": {serve(t, failure(api.NoQuorum, "no quorum")), good},
 			"full":      {serve(t, diskFull), good},
+			"lagging":   {serve(t, failure(api.Timeout, "context deadline exceeded")), good},
+			"slash":     {"http://" + good + "/"},
 		} {
 			got, err := newClient(t, 4*time.Second, addresses...).Topics(t.Context()) // an unresponsive node uses half of the timeout
 			if err != nil || len(got) != 1 || got[0] != topics[0] {
@@ -222,6 +225,8 @@ func TestRejectedRequestDoesNotFailOver(t *testing.T) {
 		other := serve(t, func(http.ResponseWriter, *http.Request) { requests.Add(1) })
 		_, err := newClient(t, 10*time.Second, serve(t, failure(api.TopicExists, "exists")), other).Create(t.Context(), "A")
 		wantKind(t, err, api.TopicExists, "exists")
+		_, err = newClient(t, 10*time.Second, serve(t, failure(api.Timeout, "too late")), other).Create(t.Context(), "A")
+		wantKind(t, err, api.Timeout, "too late")
 		if requests.Load() != 0 {
 			t.Error("the request was sent to a second node, want one only")
 		}
@@ -420,7 +425,7 @@ func TestStreamDeliversEventsAndReportsGaps(t *testing.T) {
 	})
 }
 
-func TestStreamThatBreaksOffWithinALineNamesTheLoss(t *testing.T) {
+func TestStreamThatBreaksOffWithinALineResumesAndNamesTheLoss(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		address := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.Write([]byte(`{"subscribed":true}` + "\n" + `{"event":{"top`))
@@ -432,8 +437,10 @@ func TestStreamThatBreaksOffWithinALineNamesTheLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		_, err = s.Next()
-		wantKind(t, err, api.Internal, "backlog is lost: the node disconnects a reader that is too slow")
+		const want = "backlog is lost: the node disconnects a reader that is too slow"
+		if ev, err := s.Next(); err != nil || !strings.Contains(ev.Gap, want) {
+			t.Errorf("got %+v, %v, want a gap with %q", ev, err, want)
+		}
 	})
 }
 
@@ -447,6 +454,17 @@ func TestTraceFailsWhenConnectionIsLost(t *testing.T) {
 		defer trace.Close()
 		_, err = trace.Next()
 		wantKind(t, err, api.Unreachable, "the connection to node n7 was lost, and the trace with it: the trace at "+ends+" ended")
+
+		breaksOff := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Write([]byte(`{"tracing":"n7"}` + "\n" + `{"event":{"top`))
+			w.(http.Flusher).Flush()
+			panic(http.ErrAbortHandler)
+		})
+		trace, err = newClient(t, 10*time.Second, breaksOff).TraceEvents(t.Context(), "A", 1, time.Minute)
+		mustSucceed(t, err)
+		defer trace.Close()
+		_, err = trace.Next()
+		wantKind(t, err, api.Unreachable, "the connection to node n7 was lost")
 	})
 }
 
@@ -533,24 +551,6 @@ func TestStreamFailsOverToNextNode(t *testing.T) {
 			if d := time.Since(began); d < 2*time.Second || d > 2100*time.Millisecond || requests.Load() < 2 {
 				t.Errorf("gave up after %v and %d calls", d, requests.Load())
 			}
-		}
-	})
-}
-
-// A watch must fail over even if its node was unresponsive for longer than the client's timeout.
-func TestWatchFailsOverFromUnresponsiveNode(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		unresponsive := serve(t, func(w http.ResponseWriter, r *http.Request) {
-			w.(http.Flusher).Flush()
-			<-r.Context().Done()
-		})
-		healthy := serve(t, func(w http.ResponseWriter, r *http.Request) {
-			w.Write([]byte("id: 7\nevent: progress\ndata: {\"index\":7,\"node\":\"n2\"}\n\n"))
-		})
-		w := newClient(t, 3*time.Second, unresponsive, healthy).Watch(t.Context(), nil)
-		defer w.Close()
-		if ev, err := w.Next(); err != nil || ev.Index != 7 {
-			t.Errorf("got %+v, %v, want index 7 from the second node", ev, err)
 		}
 	})
 }

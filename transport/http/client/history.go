@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -78,7 +79,8 @@ func (c *Client) Watch(ctx context.Context, from *uint64) *Watch {
 }
 
 // Next returns the next event. If the node fails, the watch resumes on another one. Next returns an error if a node
-// rejects the watch, or if no node serves it within the client's timeout.
+// rejects the watch, or if no node serves it within the client's timeout. Once the watch's context is done, the error is
+// that of the context.
 func (w *Watch) Next() (WatchEvent, error) {
 	for {
 		ev, err := w.once()
@@ -89,7 +91,7 @@ func (w *Watch) Next() (WatchEvent, error) {
 		}
 		w.Close()
 		if retry := w.client.advance(w.ctx, &w.rotation, err); !retry {
-			return WatchEvent{}, err
+			return WatchEvent{}, cmp.Or(w.ctx.Err(), err)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 // retryInterval is the delay after every node has been tried without success.
 const retryInterval = 100 * time.Millisecond
 
-// rotation selects the node that serves a long-lived operation, such as a stream or a watch, and moves on to the next
+// rotation selects the node that serves a long-lived operation, such as a publisher or a watch, and moves on to the next
 // node when it fails.
 type rotation struct {
 	next  int       // index of the current address, modulo their number
@@ -67,9 +67,11 @@ func (c *Client) advance(ctx context.Context, r *rotation, err error) bool {
 	if !canFailOver(err) || ctx.Err() != nil || time.Now().After(r.until) {
 		return false
 	}
-	if r.next%len(c.config.Addresses) != 0 {
-		return true
-	}
+	return r.next%len(c.config.Addresses) != 0 || pause(ctx)
+}
+
+// pause waits for retryInterval. It reports false if ctx is done first.
+func pause(ctx context.Context) bool {
 	select {
 	case <-time.After(retryInterval):
 		return true

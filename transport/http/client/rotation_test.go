@@ -2,10 +2,13 @@ package client_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -217,6 +220,85 @@ func TestUnansweredChangeMovesOnlyLaterChanges(t *testing.T) {
 		mustSucceed(t, c.Publish(t.Context(), api.Publish{Topic: "A"}))
 		if got := received.Load(); got != 1 {
 			t.Errorf("the second node got %d events, want 1", got)
+		}
+	})
+}
+
+func TestNextReturnsTheErrorOfItsContext(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		c := newClient(t, 3*time.Second, serve(t, healthyNode))
+		stream, err := c.Subscribe(ctx, []string{"A"})
+		mustSucceed(t, err)
+		defer stream.Close()
+		watch := c.Watch(ctx, nil)
+		defer watch.Close()
+		_, err = watch.Next()
+		mustSucceed(t, err)
+		if _, err := stream.Next(); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("stream: got %v, want the context's error", err)
+		}
+		if _, err := watch.Next(); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("watch: got %v, want the context's error", err)
+		}
+	})
+}
+
+func TestConcurrentCallsReuseTheirConnections(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const callers = 16
+		c := newClient(t, 3*time.Second, serve(t, func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(time.Millisecond) // so that the calls overlap
+			healthyNode(w, r)
+		}))
+		var dials atomic.Int32
+		c.SetDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+			dials.Add(1)
+			return memnet.For(t).DialContext(ctx, network, address)
+		})
+		for range 10 {
+			var round sync.WaitGroup
+			for range callers {
+				round.Go(func() {
+					if _, err := c.Top(t.Context()); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			round.Wait()
+		}
+		if got := dials.Load(); got != callers {
+			t.Errorf("opened %d connections, want %d", got, callers)
+		}
+	})
+}
+
+// A node confirms a subscription only after it has waited for a silent peer, which takes longer than its share.
+func TestStreamOpensOnASlowNodeOrAfterOneThatIsLoading(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		slow := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(2 * time.Second)
+			healthyNode(w, r)
+		})
+		loading := serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }) // but passes a health check
+		for _, addresses := range [][]string{{slow, silent(t), slow}, {loading, slow, slow}} {
+			for _, operation := range []string{"stream", "trace"} {
+				operations[operation](t, newClient(t, client.DefaultTimeout, addresses...))
+			}
+		}
+	})
+}
+
+func TestProxyErrorCountsAsABrokenConnection(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		healthy := serve(t, healthyNode)
+		for _, status := range []int{502, 503, 504} {
+			proxy := serve(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "<html>", status) })
+			c := newClient(t, client.DefaultTimeout, proxy, healthy)
+			operations["read"](t, c)
+			_, err := c.Create(t.Context(), "A")
+			wantKind(t, err, api.UnknownOutcome, "a proxy answered "+strconv.Itoa(status))
 		}
 	})
 }

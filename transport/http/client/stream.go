@@ -25,11 +25,10 @@ const streamIdleTimeout = 8 * time.Second
 // Stream is a subscription to events that fails over between nodes. Stop and Close may be called while Next is blocked;
 // otherwise a Stream is not safe for concurrent use.
 type Stream struct {
-	client   *Client
-	ctx      context.Context // canceled by Close, or with the context passed to Subscribe
-	end      context.CancelFunc
-	request  request
-	rotation rotation
+	client  *Client
+	ctx     context.Context // canceled by Close, or with the context passed to Subscribe
+	end     context.CancelFunc
+	request request
 
 	mu   sync.Mutex // held while open is replaced or closed
 	open *eventStream
@@ -49,6 +48,7 @@ type lineStream struct {
 	what    string // describes the stream in errors
 	address string
 	header  http.Header
+	first   confirmation // set by confirm
 	body    io.ReadCloser
 	lines   *bufio.Scanner
 	cancel  context.CancelFunc
@@ -76,13 +76,29 @@ func (c *Client) openLines(ctx context.Context, address, what string, r request,
 	return s, nil
 }
 
-// readFirst decodes the line that confirms the stream, within the time given to openLines.
-func (s *lineStream) readFirst(into any) error {
-	err := s.read(into)
-	if expired := !s.timer.Stop(); expired {
+// confirmation is the first line of an event stream or a trace.
+type confirmation struct {
+	Subscribed bool               `json:"subscribed"`
+	Tracing    string             `json:"tracing"`
+	Coverage   *api.TraceCoverage `json:"coverage"`
+	Error      *api.Error         `json:"error"`
+}
+
+// confirm reads the first line, within the time given to openLines.
+func (s *lineStream) confirm() error {
+	err := s.read(&s.first)
+	expired := !s.timer.Stop()
+	switch {
+	case expired:
 		return unreachable(s.address, "no answer in time")
+	case err != nil:
+		return err
+	case s.first.Error != nil:
+		return s.first.Error
+	case !s.first.Subscribed && s.first.Tracing == "":
+		return errorf(api.Internal, "%s begins with an unknown line", s.what)
 	}
-	return err
+	return nil
 }
 
 // read decodes the next line as JSON. It does not reset the timer.
@@ -97,8 +113,8 @@ func (s *lineStream) read(into any) error {
 	}
 	if err := json.Unmarshal(s.lines.Bytes(), into); err != nil {
 		if cutShort := s.lines.Err() != nil; cutShort {
-			return errorf(api.Internal, "%s broke off, and the rest of its backlog is lost: the node disconnects a reader "+
-				"that is too slow, or has failed; see floe status", s.what)
+			return &api.Error{Kind: api.Internal, Elsewhere: true, Message: s.what + " broke off, and the rest of its " +
+				"backlog is lost: the node disconnects a reader that is too slow, or has failed; see floe status"}
 		}
 		return errorf(api.Internal, "%s: %v", s.what, err)
 	}
@@ -151,70 +167,74 @@ type Subscription struct {
 
 // SubscribeTo is like [Client.Subscribe], but also follows patterns.
 func (c *Client) SubscribeTo(ctx context.Context, to Subscription) (*Stream, error) {
-	deadline := time.Now().Add(c.config.Timeout)
 	r := request{method: http.MethodGet, path: "/v1/events", query: url.Values{"topic": to.Topics, "match": to.Patterns}}
 	if to.Name != "" {
 		r.header = http.Header{"Floe-Client": {api.Printable(to.Name)}}
 	}
-	s := &Stream{client: c, request: r}
-	err := c.failover(ctx, func(address string, left int) (err error) {
-		s.rotation = c.rotationAt(address)
-		s.open, err = c.subscribe(ctx, address, r, max(time.Until(deadline)/time.Duration(left), time.Millisecond))
-		return err
-	})
+	ctx, end := context.WithCancel(ctx)
+	open, err := c.subscribe(ctx, c.newRotation(), r)
 	if err != nil {
+		end()
 		return nil, err
 	}
-	s.ctx, s.end = context.WithCancel(ctx)
-	return s, nil
+	return &Stream{client: c, ctx: ctx, end: end, request: r, open: open}, nil
 }
 
-func (c *Client) subscribe(ctx context.Context, address string, r request, within time.Duration) (*eventStream, error) {
-	lines, err := c.openLines(ctx, address, "the event stream from ", r, within)
+// subscribe opens an event stream on the first node that accepts it, starting at from.
+func (c *Client) subscribe(ctx context.Context, from rotation, r request) (*eventStream, error) {
+	lines, err := c.openFirst(ctx, from, "the event stream from ", r)
 	if err != nil {
 		return nil, err
 	}
-	s := &eventStream{lineStream: lines}
-	var first api.Event
-	err = s.readFirst(&first)
-	switch {
-	case err == nil && first.Subscribed:
-		return s, nil
-	case err == nil && first.Error != nil:
-		err = first.Error
-	case err == nil:
-		err = &api.Error{Kind: api.Internal, Message: address + ": the event stream begins with an unknown line"}
-	}
-	s.close()
-	return nil, err
+	return &eventStream{lineStream: lines}, nil
 }
 
 // Next returns the next event, count of missed events, or gap. If the node fails, the stream resumes on another one and
 // reports a gap, because events published in between are lost. Next returns an error if a node rejects the
-// subscription, or if no node serves it within the client's timeout.
+// subscription, or if no node serves it within the client's timeout. Once the stream's context is done, the error is
+// that of the context.
 func (s *Stream) Next() (api.Event, error) {
 	ev, err := s.open.next()
-	if err == nil || err == io.EOF || s.stopping.Load() {
+	if err == nil || err == io.EOF {
 		return ev, err
 	}
-	s.open.close()
-	lost := err
-	var apiErr *api.Error
-	if errors.As(err, &apiErr) && apiErr.Kind != api.Unreachable {
-		lost = fmt.Errorf("%s: %w", s.open.address, err)
+	if !s.stopping.Load() {
+		ev, err = s.resume(err)
 	}
-	for s.client.advance(s.ctx, &s.rotation, err) {
-		var open *eventStream
-		open, err = s.client.subscribe(s.ctx, s.client.currentAddress(&s.rotation), s.request, s.client.attemptTimeout())
+	if err != nil {
+		err = cmp.Or(s.ctx.Err(), err)
+	}
+	return ev, err
+}
+
+// resume replaces a connection that has failed with the error lost, and returns the gap.
+func (s *Stream) resume(lost error) (api.Event, error) {
+	s.open.close()
+	if !canFailOver(lost) || s.ctx.Err() != nil {
+		return api.Event{}, lost
+	}
+	if apiErr, ok := errors.AsType[*api.Error](lost); ok && apiErr.Kind != api.Unreachable {
+		lost = fmt.Errorf("%s: %w", s.open.address, lost)
+	}
+	from := s.client.rotationAt(s.open.address)
+	from.next++
+	until := time.Now().Add(s.client.config.Timeout)
+	// As in advance, there is a pause in each pass over the addresses, even if every node ends its stream at once.
+	for wait := from.next == len(s.client.config.Addresses); ; wait = true {
+		if wait && !pause(s.ctx) {
+			return api.Event{}, s.ctx.Err()
+		}
+		open, err := s.client.subscribe(s.ctx, from, s.request)
 		if err == nil {
-			s.rotation.succeeded()
 			if ok := s.replace(open); !ok {
 				return api.Event{}, s.ctx.Err()
 			}
 			return api.Event{Gap: fmt.Sprintf("%v; resumed on %s", lost, open.address)}, nil
 		}
+		if !canFailOver(err) || time.Now().After(until) {
+			return api.Event{}, err
+		}
 	}
-	return api.Event{}, err
 }
 
 // replace switches to a new connection. After Stop or Close, it closes that connection and reports false.

@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -48,29 +47,13 @@ func (c *Client) TraceMessages(ctx context.Context, f api.MessageFilter, count i
 func (c *Client) trace(ctx context.Context, path string, query url.Values, count int, wait time.Duration) (*Trace, error) {
 	query.Set("count", strconv.Itoa(count))
 	query.Set("for", wait.String())
-	var t *Trace
-	err := c.failover(ctx, func(address string, _ int) (err error) {
-		t, err = c.traceAt(ctx, address, request{method: http.MethodGet, path: path, query: query})
-		return err
-	})
-	return t, err
-}
-
-func (c *Client) traceAt(ctx context.Context, address string, r request) (*Trace, error) {
-	lines, err := c.openLines(ctx, address, "the trace at ", r, c.attemptTimeout())
+	r := request{method: http.MethodGet, path: path, query: query}
+	lines, err := c.openFirst(ctx, c.newRotation(), "the trace at ", r)
 	if err != nil {
 		return nil, err
 	}
-	var first api.TraceLine
-	if err = lines.readFirst(&first); err == nil && first.Tracing != "" {
-		coverage := cmp.Or(first.Coverage, &api.TraceCoverage{Traced: []string{first.Tracing}})
-		return &Trace{Node: first.Tracing, Coverage: coverage, lines: lines}, nil
-	}
-	lines.close()
-	if err == nil {
-		err = &api.Error{Kind: api.Internal, Message: address + ": the trace begins with an unknown line"}
-	}
-	return nil, err
+	coverage := cmp.Or(lines.first.Coverage, &api.TraceCoverage{Traced: []string{lines.first.Tracing}})
+	return &Trace{Node: lines.first.Tracing, Coverage: coverage, lines: lines}, nil
 }
 
 // Next returns the next line that is not a heartbeat. A line with Ended set is the last. A trace does not fail over,
@@ -91,10 +74,8 @@ func (t *Trace) NextOrCoverage() (api.TraceLine, error) {
 		if err == nil && line.Error != nil {
 			err = line.Error
 		}
-		var lost *api.Error
-		if line.Error == nil && errors.As(err, &lost) && lost.Kind == api.Unreachable {
-			err = errorf(api.Unreachable, "the connection to node %s was lost, and the trace with it: %s",
-				t.Node, lost.Message)
+		if lost := line.Error == nil && canFailOver(err); lost {
+			err = errorf(api.Unreachable, "the connection to node %s was lost, and the trace with it: %v", t.Node, err)
 		}
 		if err == nil && line.Coverage != nil {
 			t.cover(*line.Coverage)

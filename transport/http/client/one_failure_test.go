@@ -1,0 +1,365 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"floe/cluster"
+	"floe/fsm"
+	"floe/scripts/floetest/memnet"
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+	"floe/transport/native"
+)
+
+var failureRounds = flag.Int("failure-rounds", 1, "how often TestCallsSurviveOneFailedMachine draws each combination")
+
+// When a fault begins.
+const (
+	beforeCall = "before"
+	duringCall = "during" // between any two of its packets, including a stream's first events
+	whileOpen  = "later"  // when a stream has been open for a while
+)
+
+// scenario is one draw of TestCallsSurviveOneFailedMachine.
+type scenario struct {
+	call, fault, when string
+	place             int  // of the failing node in the client's list
+	leads             bool // the failing node is the leader
+	proxy             int  // the status with which a proxy reports a failure; 0 for no proxy
+	timing            string
+	delay             time.Duration // between the call's start and the fault; negative if the fault comes first
+	loading           time.Duration // how long a restarting node loads its data
+}
+
+func pick[T any](random *rand.Rand, from ...T) T { return from[random.IntN(len(from))] }
+
+func drawScenario(random *rand.Rand, call, fault, when string) scenario {
+	s := scenario{call: call, fault: fault, when: when, place: pick(random, 0, 0, 1, 2), leads: pick(random, false, true),
+		proxy: pick(random, 0, 0, 502, 503, 504), timing: pick(random, "lan", "wan"), loading: pick(random, 0, 10*time.Second)}
+	switch when {
+	case beforeCall:
+		s.delay = -pick(random, time.Millisecond, 500*time.Millisecond, 2*time.Second)
+	case duringCall:
+		s.delay = time.Duration(random.Int64N(int64(5 * latency)))
+	case whileOpen:
+		s.place = 0 // the node that serves the stream
+		s.delay = time.Second + time.Duration(random.Int64N(int64(eventInterval)))
+	}
+	return s
+}
+
+// The client has the addresses of three nodes and the default timeout, and one node fails. Reads and streams succeed.
+// A change or an event takes effect at most once, and the error says whether it may have.
+//
+// Every call meets every fault at every time. The other dimensions are drawn; -failure-rounds draws more.
+func TestCallsSurviveOneFailedMachine(t *testing.T) {
+	calls := []struct {
+		name   string
+		stream bool
+		run    func(*trial)
+	}{
+		{name: "read", run: (*trial).read},
+		{name: "change", run: (*trial).change},
+		{name: "publish", run: (*trial).publish},
+		{name: "batch", run: (*trial).publishBatch},
+		{name: "subscription", stream: true, run: (*trial).subscribe},
+		{name: "watch", stream: true, run: (*trial).watch},
+		{name: "trace", stream: true, run: (*trial).trace},
+	}
+	random := rand.New(rand.NewPCG(1, 1))
+	for range *failureRounds {
+		for _, call := range calls {
+			for _, fault := range []string{"killed", "frozen", "unreachable", "draining", "restarting"} {
+				for _, when := range []string{beforeCall, duringCall, whileOpen} {
+					if when == whileOpen && !call.stream {
+						continue
+					}
+					s := drawScenario(random, call.name, fault, when)
+					memnet.Run(t, call.name+" "+fault+" "+when, func(t *testing.T) {
+						t.Logf("%+v", s)
+						call.run(startTrial(t, s))
+					})
+				}
+			}
+		}
+	}
+}
+
+// trial is a running scenario.
+type trial struct {
+	scenario
+	t       *testing.T
+	site    *site
+	client  *client.Client
+	failing *machine
+	healthy *machine
+	struck  chan func() // receives the function that ends the fault, once the fault is complete
+}
+
+// startTrial starts a site with the topic A, and schedules the fault. The call must follow at once.
+func startTrial(t *testing.T, s scenario) *trial {
+	timing, err := cluster.ParseTiming(s.timing)
+	mustSucceed(t, err)
+	r := &trial{scenario: s, t: t, site: startSite(t, timing), struck: make(chan func(), 1)}
+	leader := r.site.raft.Leader()
+	_, err = leader.Propose(t.Context(), fsm.CreateTopic{Name: "A"}, "test")
+	mustSucceed(t, err)
+	time.Sleep(time.Second) // every replica has the topic
+
+	list := slices.Clone(r.site.machines)
+	i := slices.IndexFunc(list, func(m *machine) bool { return (m.node == leader) == s.leads })
+	list[i], list[s.place] = list[s.place], list[i]
+	r.failing = list[s.place]
+	r.healthy = list[(s.place+1)%len(list)]
+	var addresses []string
+	for _, m := range list {
+		address := m.address
+		if s.proxy != 0 {
+			address = startProxy(t, address, s.proxy)
+		}
+		addresses = append(addresses, address)
+	}
+	r.client = newClient(t, 0, addresses...)
+
+	go func() {
+		time.Sleep(s.delay)
+		r.struck <- r.strike(r.failing)
+	}()
+	time.Sleep(-s.delay)
+	return r
+}
+
+func (r *trial) strike(m *machine) (repair func()) {
+	switch r.fault {
+	case "killed":
+		m.kill()
+	case "frozen":
+		return m.freeze()
+	case "unreachable":
+		memnet.Of(r.t).Blackhole(m.address)
+		return m.freeze()
+	case "draining":
+		if err := m.node.Drain(r.t.Context(), false, "test"); err != nil {
+			r.t.Errorf("drain: %v", err)
+		}
+	case "restarting":
+		m.restart(300*time.Millisecond, r.loading)
+	}
+	return func() {}
+}
+
+// settle ends the fault, and waits until whatever was still on its way has taken effect.
+func (r *trial) settle() {
+	repair := <-r.struck
+	repair()
+	time.Sleep(2 * client.DefaultTimeout)
+}
+
+// slowElection reports whether the cluster may be without a leader for longer than the default timeout.
+func (r *trial) slowElection() bool {
+	return r.timing == "wan" && r.leads && r.fault != "draining" && r.fault != "restarting"
+}
+
+// inTime runs a call that must return within the default timeout.
+func (r *trial) inTime(call func() error) error {
+	r.t.Helper()
+	start := time.Now()
+	err := call()
+	if took := time.Since(start); took > client.DefaultTimeout {
+		r.t.Errorf("the call took %v", took)
+	}
+	return err
+}
+
+func hasKind(err error, kind api.Kind) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Kind == kind
+}
+
+func (r *trial) read() {
+	defer r.settle()
+	var topics []api.Topic
+	read := func() (err error) {
+		topics, err = r.client.Topics(r.t.Context())
+		return err
+	}
+	err := r.inTime(read)
+	// A node that waits for the election may use up its share of the time.
+	if r.slowElection() && (hasKind(err, api.NoQuorum) || hasKind(err, api.Unreachable)) {
+		time.Sleep(client.DefaultTimeout)
+		err = r.inTime(read)
+	}
+	if err != nil || len(topics) != 1 {
+		r.t.Errorf("got %v, %v, want the topic A", topics, err)
+	}
+}
+
+// checkOutcome compares the error of a change with how often the change took effect.
+func (r *trial) checkOutcome(err error, effects int, needsLeader bool) {
+	// A node that is loading its data passes the health check, and then keeps the change waiting.
+	mayBeSent := r.when == duringCall || r.fault == "restarting" && r.loading > 0
+	noLeader := needsLeader && r.slowElection()
+	switch {
+	case err == nil && effects == 1:
+	case hasKind(err, api.UnknownOutcome) && effects <= 1 && (mayBeSent || noLeader):
+	case hasKind(err, api.NoQuorum) && effects == 0 && noLeader:
+	default:
+		r.t.Errorf("got error %v, and the change took effect %d times", err, effects)
+	}
+}
+
+// change would fail with api.TopicExists if it were repeated.
+func (r *trial) change() {
+	err := r.inTime(func() error {
+		_, err := r.client.Create(r.t.Context(), "B")
+		return err
+	})
+	r.settle()
+	r.failing.kill() // after a freeze it can call the other nodes, but they cannot call it
+	var view *fsm.View
+	r.site.raft.Wait("a read", func() (err error) {
+		view, err = r.healthy.node.Read(r.t.Context())
+		return err
+	})
+	effects := 0
+	if view.Graph.Topic("B") != nil {
+		effects = 1
+	}
+	r.checkOutcome(err, effects, true)
+}
+
+func (r *trial) publish() {
+	err := r.inTime(func() error { return r.client.Publish(r.t.Context(), api.Publish{Topic: "A", Data: []byte("x")}) })
+	r.settle()
+	r.checkOutcome(err, r.site.timesPublished("x"), false)
+}
+
+func (r *trial) publishBatch() {
+	var p *client.Publisher
+	err := r.inTime(func() (err error) {
+		p, err = r.client.NewPublisher(r.t.Context(), api.Publish{Topic: "A"})
+		return err
+	})
+	if err == nil {
+		_, err = p.Publish(r.t.Context(), [][]byte{[]byte("x")})
+	}
+	r.settle()
+	r.checkOutcome(err, r.site.timesPublished("x"), false)
+}
+
+const (
+	// eventInterval is the time between the events of a busy topic.
+	eventInterval = 2 * latency
+	// recoveryTime is by when a stream must serve again: it must notice a silent node, and then find another.
+	recoveryTime = 2*time.Second + 8*time.Second + client.DefaultTimeout
+)
+
+// publishEvents publishes at a healthy node around the time of the fault, and the operation "last" after recoveryTime.
+func (r *trial) publishEvents() {
+	events, ctx := r.healthy.process.Load().events.Load(), r.t.Context()
+	publishAt := func(at time.Duration, operation string) {
+		r.site.running.Go(func() {
+			select {
+			case <-time.After(at):
+				events.Publish(ctx, "A", native.Message{Operation: operation})
+			case <-ctx.Done():
+			}
+		})
+	}
+	for i := range 10 {
+		publishAt(r.delay+time.Duration(i-5)*eventInterval/2, "busy")
+	}
+	publishAt(recoveryTime, "last")
+}
+
+// streamContext ends a stream that misses what the test waits for.
+func (r *trial) streamContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(r.t.Context(), 2*recoveryTime)
+}
+
+func (r *trial) subscribe() {
+	defer r.settle()
+	ctx, cancel := r.streamContext()
+	defer cancel()
+	r.publishEvents()
+	var stream *client.Stream
+	mustSucceed(r.t, r.inTime(func() (err error) {
+		stream, err = r.client.Subscribe(ctx, []string{"A"})
+		return err
+	}))
+	defer stream.Close()
+	for {
+		ev, err := stream.Next()
+		mustSucceed(r.t, err)
+		if ev.Received != nil && ev.Received.Operation == "last" {
+			return
+		}
+	}
+}
+
+// watch must report each change once and in order.
+func (r *trial) watch() {
+	defer r.settle()
+	ctx, cancel := r.streamContext()
+	defer cancel()
+	from := r.healthy.node.View().Index
+	want := []string{"T0", "T1", "T2"}
+	r.site.running.Go(func() {
+		time.Sleep(r.delay - latency)
+		for _, name := range want {
+			patient := func() bool { return ctx.Err() == nil }
+			r.healthy.node.ProposeWhile(r.t.Context(), fsm.CreateTopic{Name: name}, "test", patient)
+			time.Sleep(latency)
+		}
+	})
+	watch := r.client.Watch(ctx, &from)
+	defer watch.Close()
+	next := func() error {
+		ev, err := watch.Next()
+		if ev.Change != nil && ev.Change.From == "test" {
+			if !slices.Equal(ev.Change.Topics, want[:1]) {
+				return fmt.Errorf("got the change %s, want the creation of %s", ev.Change.Text, want[0])
+			}
+			want = want[1:]
+		}
+		return err
+	}
+	mustSucceed(r.t, r.inTime(next))
+	for len(want) > 0 {
+		mustSucceed(r.t, next())
+	}
+}
+
+// trace does not resume, because it would miss traffic. It must report the loss of its node, and a new one must work.
+func (r *trial) trace() {
+	defer r.settle()
+	ctx, cancel := r.streamContext()
+	defer cancel()
+	r.publishEvents()
+	follow := func() error {
+		var trace *client.Trace
+		mustSucceed(r.t, r.inTime(func() (err error) {
+			trace, err = r.client.TraceEvents(ctx, "A", 100, time.Minute)
+			return err
+		}))
+		defer trace.Close()
+		for {
+			line, err := trace.Next()
+			if err != nil || line.Event != nil && line.Event.Operation == "last" {
+				return err
+			}
+		}
+	}
+	err := follow()
+	if lostItsNode := r.place == 0 && r.when != beforeCall; lostItsNode && (hasKind(err, api.Unreachable) || hasKind(err, api.NotReady)) {
+		err = follow()
+	}
+	mustSucceed(r.t, err)
+}
