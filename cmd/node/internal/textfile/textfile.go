@@ -4,6 +4,7 @@ package textfile
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -12,9 +13,26 @@ import (
 	utf "golang.org/x/text/encoding/unicode"
 )
 
+// streamLimit is far more than any configuration or route table needs. It ends the read of a device such as /dev/zero.
+const streamLimit = 256 << 20
+
 // Read returns the normalized content of a file.
-func Read(path string) ([]byte, error) {
-	b, err := os.ReadFile(path)
+func Read(path string) ([]byte, error) { return read(path, streamLimit) }
+
+// read fails if the file yields over limit bytes more than its size, which is 0 for a pipe or a device.
+func read(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err == nil {
+		limit += info.Size()
+	}
+	b, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if int64(len(b)) > limit {
+		return nil, fmt.Errorf("read %s: no end after %d bytes", path, limit)
+	}
 	return []byte(Normalize(string(b))), err
 }
 

@@ -2,6 +2,8 @@ package textfile
 
 import (
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -23,6 +25,20 @@ func TestNormalizeConvertsEncodingAndLineEndings(t *testing.T) {
 		if got := Normalize(text); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
+	}
+}
+
+func TestReadLimitsADeviceButNoRegularFile(t *testing.T) {
+	const limit = 4
+	if got, err := read("/dev/zero", limit); err == nil || !strings.Contains(err.Error(), "/dev/zero: no end") {
+		t.Errorf("a device: got %q, %v, want an error", got, err)
+	}
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte("over the limit\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := read(path, limit); err != nil || string(got) != "over the limit\n" {
+		t.Errorf("a file: got %q, %v", got, err)
 	}
 }
 
