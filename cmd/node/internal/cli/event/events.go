@@ -69,8 +69,8 @@ published once. Errors are handled as with --lines.`,
 			Long: `Print events as they arrive: topic, operation, cost, context and payload,
 separated by tabs, or with --json one object per line. Missed events are counted
 on stderr. If the node fails and --addr lists others, the command fails over and
-says so on stderr; events published meanwhile are lost. In the shell it needs
---count.
+says so on stderr; events published meanwhile are lost. Events arrive at most
+once, even on a durable topic. In floe admin it needs --count.
 
 With --match, the arguments are NATS patterns: * is one part between dots, and >
 is all the rest. They match all topics, including later ones, and subjects

@@ -27,11 +27,15 @@ func (p *eventPrinter) printStream(ctx context.Context, to client.Subscription) 
 		return err
 	}
 	defer stream.Close()
+	durable := p.firstDurable(ctx, to.Topics)
 	p.lines.failed = stream.Close
 	if !p.terminal { // a person who watches wants the prompt back
 		outliveInterrupt()
 	}
 	console.Fprintf(p.Err, "subscribed to %s\n", strings.Join(slices.Concat(to.Topics, to.Patterns), ", "))
+	if durable != "" {
+		console.Fprintf(p.Err, "note: topic %q is durable, but floe sub gets its events at most once, and only while it runs\n", durable)
+	}
 
 	copied := make(chan struct{})
 	stopped := make(chan error, 1)
@@ -50,6 +54,26 @@ func (p *eventPrinter) printStream(ctx context.Context, to client.Subscription) 
 		return p.printLine(api.Event{Gap: "stopped without the events that waited at the node: " + stopErr.Error()})
 	}
 	return p.printLine(api.Event{Missed: stream.Left()})
+}
+
+// policyTimeout limits how long the note about a durable topic may delay the events.
+const policyTimeout = time.Second
+
+// firstDurable returns the first of the topics that is durable, or "" if there is none or no node tells in time. It
+// reads a local replica, because a subscription needs no quorum.
+func (p *eventPrinter) firstDurable(ctx context.Context, topics []string) string {
+	config := p.Config
+	config.Stale, config.OnStale = true, nil
+	local := client.New(config)
+	defer local.Close()
+	ctx, cancel := context.WithTimeout(ctx, policyTimeout)
+	defer cancel()
+	for _, name := range topics {
+		if topic, err := local.Topic(ctx, name); err == nil && topic.Policy.Durable {
+			return name
+		}
+	}
+	return ""
 }
 
 // stopStream makes the node end a stream after its backlog. It closes the stream if that fails, at another interrupt,

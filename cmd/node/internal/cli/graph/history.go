@@ -27,7 +27,7 @@ func HistoryCommands() []*command.Spec {
 time, author and description. Each is printed once and in order, also across a
 failover to another node in --addr. --from resumes after an index. Changes that
 are no longer in the history are reported as a gap, on stderr or with --json as
-{"gap":...}; read the state again after a gap. In the shell it needs --count.`,
+{"gap":...}; read the state again after a gap. In floe admin it needs --count.`,
 			Flags: func(f *pflag.FlagSet) {
 				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, 0, math.MaxInt64), "from", "start after this `INDEX` instead of now")
 				f.Var(flagvalue.Number(0, 0, math.MaxInt32), "count", "exit after this many changes; 0: never")

@@ -30,7 +30,7 @@ func TopCommands() []*command.Spec {
 			Short: "show events and messages per second, by topic, link, endpoint and route",
 			Long: `Show the cluster's events and messages per second by topic, link, endpoint and
 route, busiest first, with the leader and any problems. On a terminal the screen
-refreshes until Ctrl-C. Elsewhere, and in the shell, one sample is printed unless
+refreshes until Ctrl-C. Elsewhere, and in floe admin, one sample is printed unless
 --count is given.
 
 PUBLISHED counts events published on a topic, and ARRIVED those that arrived over

@@ -75,7 +75,8 @@ tokens, restore). Each role includes those before it.`,
 			Short: "list the certificates in use",
 			Long: `List the unexpired certificates of clients and nodes that a running node has seen
 since its start, or that an Ice subscription records. CA identifies the issuer, as
-floe cert show prints it for a CA's file.`,
+floe cert show prints it for a CA's file. EXPIRES is the certificate's own end.
+Its intermediate CA may end earlier; floe status warns of that.`,
 			Example: "floe cert list",
 			Run:     runCertList},
 		{Name: "revoke", Parent: "cert", Args: "FILE|ID|cert:NAME", Min: 1, Max: 1, HasJSON: true,
