@@ -51,6 +51,22 @@ func subscribeBroken(t *testing.T, n *floetest.Node, topic, identity string) *br
 	return s
 }
 
+func TestPageOnAPhoneShowsTheTappedTopicUntilItIsDestroyed(t *testing.T) {
+	needs.Heavy(t)
+	t.Parallel()
+	n := floetest.StartNode(t, "n1")
+	n.Must("create", "orders", "audit")
+	runBrowser(t, "onAPhone", n, nil)
+}
+
+func TestPageExplainsThatStreamsUseAllItsConnections(t *testing.T) {
+	needs.Heavy(t)
+	t.Parallel()
+	n := floetest.StartNode(t, "n1")
+	n.Must("create", "audit")
+	runBrowser(t, "withoutAFreeConnection", n, nil)
+}
+
 func TestPageHandlesFailedEventsAndDestroysTopic(t *testing.T) {
 	needs.Heavy(t)
 	t.Parallel()

@@ -1,5 +1,8 @@
 // The calls of the JSON API.
 
+// A request that waits for one of the browser's connections times out like one to a silent node.
+const connectionsHint = ' If other tabs use “Watch” or “Next event”, stop one: a browser opens only six connections to a node.';
+
 // Refused is an answer that is not 2xx, or none (status 0).
 export class Refused extends Error {
   constructor(status, kind, message) {
@@ -10,7 +13,7 @@ export class Refused extends Error {
 
   // words says what it means to the person at the page.
   get words() {
-    if (this.status === 0) return 'This node is not responding.';
+    if (this.status === 0) return 'This node is not responding.' + (this.kind === 'timeout' ? connectionsHint : '');
     const said = this.message.charAt(0).toUpperCase() + this.message.slice(1);
     if (this.status === 401) return (token() ? 'The token was rejected: ' : 'A token is required (select “Token” above): ') + this.message;
     if (this.status === 403) return 'Permission denied: ' + this.message.replace(/^permission denied: /, '');
@@ -55,7 +58,7 @@ export async function call(method, path, query = {}, body) {
     });
     text = await answer.text();
   } catch (e) {
-    throw new Refused(0, 'unreachable', e.message);
+    throw new Refused(0, e.name === 'TimeoutError' ? 'timeout' : 'unreachable', e.message);
   }
   /** @type {any} */
   let data = text;

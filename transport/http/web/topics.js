@@ -136,9 +136,10 @@ export class Topics {
     const name = this.selected, on = this.page.editing;
     this.events.enable(on);
     this.failed.draw();
-    if (!this.form || this.form.name !== name || this.form.on !== on) {
-      this.form = { name, on, said: el('p', { class: 'said', role: 'status' }) };
-      const changes = on && name !== undefined ? [linkForm(name, this.page), destroyButton(name, this.page, this.form.said)] : [];
+    const changeable = on && name !== undefined && this.answer?.kind !== 'no_such_topic';
+    if (!this.form || this.form.name !== name || this.form.changeable !== changeable) {
+      this.form = { name, changeable, said: el('p', { class: 'said', role: 'status' }) };
+      const changes = changeable ? [linkForm(name, this.page), destroyButton(name, this.page, this.form.said)] : [];
       fill(byID('detail-form'), ...changes, this.form.said);
     }
     if (name === undefined) {

@@ -124,6 +124,36 @@ exports.failedEvents = async (visit, { markup, reader, manager, owner }) => {
 };
 
 /** @param {Visit} visit */
+exports.onAPhone = async (visit) => {
+  const page = await visit.open({ width: 360, height: 740, touch: true, expected: ['404'] });
+  await page.getByLabel('Make changes').check();
+  await button(page, 'Create').click();
+  assert.equal(await page.locator('#create [name=name]:invalid').count(), 1, 'an empty name is not sent');
+
+  await page.locator('#topic-list .row', { hasText: 'orders' }).tap();
+  await holds(page, '#detail', 'orders', 'Subscribers');
+  const name = await page.locator('#detail h2').boundingBox();
+  assert.ok(name && name.y >= 0 && name.y < 740, `the topic's name is at ${name?.y}`);
+
+  await button(page, 'Destroy topic').waitFor();
+  await page.evaluate(() => fetch('v1/topics?name=orders', { method: 'DELETE' })); // as another user might
+  await holds(page, '#detail', 'There is no such topic.');
+  assert.equal(await button(page, 'Destroy topic').count(), 0);
+  await visit.done(page);
+};
+
+/** @param {Visit} visit */
+exports.withoutAFreeConnection = async (visit) => {
+  const page = await visit.open({});
+  await holds(page, '#topic-list', 'audit');
+  await page.evaluate(() => { // as six tabs on "Watch" would
+    for (let i = 0; i < 6; i++) fetch('v1/events?topic=audit', { cache: 'no-store' }).then((r) => r.text());
+  });
+  await holds(page, '#problems', 'only six connections');
+  await visit.done(page);
+};
+
+/** @param {Visit} visit */
 exports.behindNginx = async (visit) => {
   const page = await visit.open({ expected: ['Cross-Origin-Opener-Policy'] }); // ignored over plain HTTP
   assert.equal(await page.evaluate('isSecureContext'), false, 'the origin check must depend on Host');

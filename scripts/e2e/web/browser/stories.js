@@ -329,6 +329,7 @@ async function rights(visit) {
   await holds(page, '#topic-list', 'archive');
   await page.getByLabel('Make changes').check();
   const create = page.getByRole('button', { name: 'Create' });
+  await page.locator('#create [name=name]').fill('mine');
   await create.click();
   await holds(page, '#create', 'A token is required');
   await visit.shot(page, 'token');
