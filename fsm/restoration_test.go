@@ -197,3 +197,43 @@ func TestKeptGrantEndsSubscriptionsWhenAppsAreKeptToo(t *testing.T) {
 	wantEqual(t, "removed", result.Count, 1)
 	wantEqual(t, "owners", owners(n.View(), "a"), []string{"cert:d"})
 }
+
+func TestOnlyAStateFromBeforeTheBackupGivesUpItsAccess(t *testing.T) {
+	// history returns a cluster that has made its changes of access at the given times, and then applied more entries.
+	history := func(entries int, times ...int64) *fsm.View {
+		n := nodeAt(fsm.Version8)
+		for _, at := range times {
+			n.do(fsm.Command{Op: addToken(fmt.Sprint("t", at), fsm.RoleCluster), Time: at})
+		}
+		for i := range entries {
+			n.must(t, fsm.CreateTopic{Name: fmt.Sprint("a", i)})
+		}
+		return n.View()
+	}
+	backup := history(2, 20)
+	foreign := *history(0, 10)
+	foreign.ClusterID = "another"
+	for name, c := range map[string]struct {
+		old      *fsm.View
+		predates bool
+		tokens   int
+	}{
+		"older":                         {history(0, 10), true, 1},
+		"lagging":                       {history(1, 20), true, 1},
+		"equal":                         {history(2, 20), false, 1},
+		"newer":                         {history(2, 20, 30), false, 2},
+		"recovered from an older state": {history(9, 10), true, 1},
+		"recovered, and changed since":  {history(0, 30), false, 2},
+		"of another cluster":            {&foreign, false, 2},
+	} {
+		v, err := backup.Restored(c.old, fsm.CommitRestore{Access: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantEqual(t, name+": predates", c.old.Predates(backup), c.predates)
+		wantEqual(t, name+": tokens", len(v.Tokens), c.tokens)
+		if c.predates {
+			wantEqual(t, name+": date", v.Restoration.Kept, fsm.Recency{Related: true, Changed: 20, Index: backup.Index})
+		}
+	}
+}

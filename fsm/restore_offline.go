@@ -12,7 +12,8 @@ const restoredIndex = 2
 
 // Restored returns the first state of a new cluster, made from the backup v with the options of o. replaced is the state
 // of the stopped node that it is for, or nil. As in a running cluster, the tokens, grants, applications and standby mode
-// of that state remain, and its ids and route versions continue. The error is a *[Refusal].
+// of that state remain, and its ids and route versions continue. But if that state predates the backup, o.Access replaces
+// its tokens and grants with the backup's. The error is a *[Refusal].
 func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 	empty := topics.New(v.Graph.Instance())
 	old := cmp.Or(replaced, &View{Graph: empty})
@@ -23,6 +24,12 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 		Routes: old.Routes, Apps: old.Apps, Grants: old.Grants,
 		Tokens: old.accessTokens(), Restoration: Restoration{Kept: recencyOf(old, v)},
 	}}
+	if o.Access && old.Predates(v) {
+		d.Tokens = nil
+		d.Grants = nil
+		// Narrowed stays zero: the node knows of no withdrawal that a cluster restored from this backup could lack.
+		d.Restoration.Kept = Recency{Related: true, Changed: v.accessChangedAt, Index: v.Index + v.Shift}
+	}
 	d.at = d.Index + d.Shift
 	d.Distribution.Version = old.Distribution.Version
 	d.setStandby(old.Distribution.Standby && !old.Distribution.Copy) // o has the current verdict on the original
@@ -40,6 +47,18 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 	d.Graph = d.Graph.WithSerial(old.Graph.Serial())
 	d.Access = AccessIndexes{}
 	return &d.View, nil
+}
+
+// Predates reports whether v is a state of the backup's cluster whose access is from before the backup. The time of the
+// last change of access counts before the index, because a recovery can continue an old state beyond the backup's index.
+func (v *View) Predates(backup *View) bool {
+	switch {
+	case v.ClusterID != backup.ClusterID:
+		return false
+	case v.accessChangedAt != backup.accessChangedAt:
+		return v.accessChangedAt < backup.accessChangedAt
+	}
+	return v.Index+v.Shift < backup.Index+backup.Shift
 }
 
 // backupNameFormat is the format of [View.FromBackup], which snapshots store.

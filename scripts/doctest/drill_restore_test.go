@@ -133,6 +133,23 @@ func drillRestoreWithOneDiskLost(d *drill) {
 	restoreWithout("n1")
 	d.runFailing("floe topics --token-file removed.token", "unknown token")
 
+	// The only directory that remains has missed a withdrawal that the backup has.
+	d.run("floe token add early --out early.token")
+	d.retry("floe topics --addr 127.0.0.4 --token-file early.token")
+	d.runLines("stop n3\nfloe token remove early\nrm floe.backup")
+	d.open("backup-and-recovery.md#back-up").follow()
+	d.runLines("stop n1\nstop n2\nrm -r n1 n2")
+	restore := d.open("backup-and-recovery.md#restore-into-stopped-nodes")
+	d.runFailing(restore.command("--data n3"), "older than the backup")
+	restore.with("--yes", "--yes "+restore.quote("--with-access")).follow()
+	start()
+	d.retry("floe status --addr 127.0.0.3 | grep 'is alone'")
+	d.runLines(strings.ReplaceAll(join, "floe join", "floe join --join-token spent"))
+	d.check("restore over an older directory", outage)
+	for _, host := range threeHosts {
+		d.runFailing("floe topics --token-file early.token --addr "+host, "unknown token")
+	}
+
 	// All disks are lost, and the service manager starts the nodes empty. The operator omits the flag at first.
 	const stopAll = "stop n1\nstop n2\nstop n3"
 	d.runLines(stopAll + "\nrm -r n1 n2 n3")
@@ -140,7 +157,7 @@ func drillRestoreWithOneDiskLost(d *drill) {
 		d.runLines(fmt.Sprintf("floe start --id n%d --bind %s0 --data n%[1]d", i+1, host))
 	}
 	d.runLines(stopAll)
-	restore := d.open("backup-and-recovery.md#restore-into-stopped-nodes")
+	restore = d.open("backup-and-recovery.md#restore-into-stopped-nodes")
 	d.run(restore.command("--data n1") + " 2>&1 | grep 'repeat this restore with --with-access'")
 	restore.with("--yes", "--yes "+restore.quote("--with-access")).follow()
 	start()

@@ -166,3 +166,9 @@ func PlanRestore(current, backup *fsm.View, withAccess bool) (api.Plan, error) {
 	}
 	return plan.Transition{Before: current, After: after}.Plan(context.Background()), nil
 }
+
+// AccessGains lists who may do something in the state after that the state before refuses. It compares tokens by name,
+// and ignores revocations.
+func AccessGains(before, after *fsm.View) []api.Gain {
+	return plan.Transition{Before: before, After: after}.Gains()
+}

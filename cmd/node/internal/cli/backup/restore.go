@@ -37,7 +37,7 @@ nothing. Tokens and grants are restored only with --with-access. If FILE is -, t
 backup is read from standard input.`,
 		Flags: func(f *pflag.FlagSet) {
 			f.Bool("with-access", false,
-				"also restore the token hashes and grants; those that the cluster has take precedence")
+				"also restore the token hashes and grants; those that the cluster has take precedence, except in a directory that is older than the backup")
 			command.AddDataDirFlag(f, "restore into the data directory `DIR` of a stopped node")
 			f.Bool("replace", false, "replace the state of a cluster that is in use, after listing and saving it")
 			f.Var(flagvalue.Text(""), "save", "new `FILE` for the state that --replace replaces; by default before-restore-TIME.backup")
@@ -145,6 +145,14 @@ func restoreReplacing(ctx context.Context, s *command.Session, c *command.Call, 
 		if err != nil {
 			return command.Preview{}, err
 		}
+		after := current
+		if c.Bool("with-access") {
+			after, _, err = current.AddAccess(content)
+			if err != nil {
+				return command.Preview{}, err
+			}
+		}
+		planned.Warnings = append(planned.Warnings, keptAccessWarnings(file.header, current, content, after)...)
 		p := restorePreview(c, planned, command.AskAlways, func(s *command.Session) { printReplaced(s, current, content, planned) })
 		p.Value = replacementOf(current, content, planned)
 		return p, nil

@@ -1,8 +1,15 @@
 package backup
 
 import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"slices"
 	"strings"
 
+	"floe/fsm"
+	"floe/topics/access"
+	"floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
 )
@@ -17,6 +24,80 @@ func restrictionsOf(source backup.Header) (all []string) {
 	}
 	if source.Revoked > 0 {
 		all = append(all, api.Plural(source.Revoked, "revoked certificate"))
+	}
+	return all
+}
+
+// lacksAccess reports whether a backup was taken without the tokens and grants that its cluster had.
+func lacksAccess(source backup.Header) bool { return !source.Access && len(restrictionsOf(source)) > 0 }
+
+// restrictsAccess reports whether v has tokens, grants, revocations or the access default deny.
+func restrictsAccess(v *fsm.View) bool {
+	return v.HasRights() || v.Grants.Len() > 0 || !v.Grants.Policy().IsZero()
+}
+
+// sameAccess reports whether two states have the same access tokens, grants and access policy.
+func sameAccess(a, b *fsm.View) bool {
+	x, y := a.KeptAccess(), b.KeptAccess()
+	return equalItems(x.Tokens, y.Tokens) && equalItems(x.Grants, y.Grants) &&
+		x.Policy.Deny == y.Policy.Deny && slices.Equal(x.Policy.Revoked, y.Policy.Revoked)
+}
+
+func equalItems[T any](a, b []T) bool {
+	return slices.EqualFunc(a, b, func(x, y T) bool { return reflect.DeepEqual(x, y) })
+}
+
+// keptAccessWarnings names whom the state after admits although the backup does not. A restore of content has made after
+// of old. There is no warning if old is known to be at least as new as the backup.
+func keptAccessWarnings(source backup.Header, old, content, after *fsm.View) []string {
+	predates := old.Predates(content)
+	switch {
+	case old.ClusterID == content.ClusterID && !predates:
+		return nil
+	case !restrictsAccess(old): // accessWarning and dirAccessWarning cover this
+		return nil
+	case lacksAccess(source) && predates:
+		return []string{"the tokens and grants that stay are older than the backup, which has none to replace them, " +
+			"so access that was withdrawn before the backup may work again: check floe token list and floe access list"}
+	case lacksAccess(source):
+		return nil
+	}
+	admitted := admittedBeyond(content, after)
+	if len(admitted) == 0 {
+		return nil
+	}
+	age := "floe cannot tell whether the tokens and grants that stay are newer than the backup"
+	if predates {
+		age = "the tokens and grants that stay are older than the backup"
+	}
+	warnings := []string{age + "; withdraw what should not work, or restore into empty directories with --with-access"}
+	for _, text := range admitted {
+		warnings = append(warnings, "unlike in the backup, "+text)
+	}
+	return warnings
+}
+
+// admittedBeyond describes each token, grant and missing revocation by which v admits a client that saved refuses.
+func admittedBeyond(saved, v *fsm.View) (all []string) {
+	for _, gain := range http.AccessGains(saved, v) {
+		all = append(all, gain.Text)
+	}
+	for _, t := range v.Tokens {
+		replacesIt := func(other fsm.Token) bool { return other.Name == t.Name && !bytes.Equal(other.Hash, t.Hash) }
+		if !t.Joins() && slices.ContainsFunc(saved.Tokens, replacesIt) {
+			all = append(all, fmt.Sprintf("%s is valid with another secret, and the role %s", access.Token(t.Name), t.Role))
+		}
+	}
+	for _, r := range saved.Grants.Policy().Revoked {
+		switch {
+		case v.Grants.Revoked(r.ID):
+		case r.Before != 0:
+			all = append(all, fmt.Sprintf("the revoked certificates of %s are valid", r.Who))
+		case r.Who != "":
+			all = append(all, fmt.Sprintf("the revoked certificate %s of %s is valid", r.ID, r.Who))
+		default:
+			all = append(all, fmt.Sprintf("the revoked certificate %s is valid", r.ID))
+		}
 	}
 	return all
 }

@@ -34,7 +34,7 @@ func restoreIntoDir(ctx context.Context, s *command.Session, c *command.Call, fi
 	if err != nil {
 		return restoreResult{}, fmt.Errorf("%w; nothing was changed", err)
 	}
-	if restricted := len(restrictionsOf(h)) > 0; withAccess && restricted && !h.Access {
+	if withAccess && lacksAccess(h) {
 		return restoreResult{}, errors.New("the backup lacks its cluster's tokens and grants, " +
 			"because it was not taken with the role cluster; nothing was changed")
 	}
@@ -47,6 +47,11 @@ func restoreIntoDir(ctx context.Context, s *command.Session, c *command.Call, fi
 		}
 		defer r.Close()
 	}
+	old := cmp.Or(r.Replaced, &fsm.View{Graph: topics.New(content.Graph.Instance())})
+	if !withAccess && !lacksAccess(h) && old.Predates(content) && !sameAccess(old, content) {
+		return restoreResult{}, fmt.Errorf("%s is older than the backup and has other tokens, grants or revocations, so access that "+
+			"was withdrawn before the backup could work again; add --with-access to take the backup's instead; nothing was changed", dir)
+	}
 	original, err := findOriginalOf(ctx, c, file, content)
 	if err != nil {
 		return restoreResult{}, err
@@ -58,11 +63,12 @@ func restoreIntoDir(ctx context.Context, s *command.Session, c *command.Call, fi
 	state.Restoration.Key = fmt.Sprintf("%x", sha256.Sum256(file.data))
 	state.Restoration.AwaitsPeers = len(h.Addresses()) > 1
 	takeover := &api.Takeover{Apps: state.AppNames(), Standby: state.Distribution.Standby, Original: original}
-	planned, err := http.PlanRestore(cmp.Or(r.Replaced, &fsm.View{Graph: topics.New(content.Graph.Instance())}), content, withAccess)
+	planned, err := http.PlanRestore(old, content, withAccess)
 	if err != nil {
 		return restoreResult{}, err
 	}
 	planned.Takeover = takeover
+	planned.Warnings = append(planned.Warnings, keptAccessWarnings(h, old, content, state)...)
 	var saved string
 	commit := func(shown bool) (err error) {
 		if !shown {
@@ -83,11 +89,10 @@ func restoreIntoDir(ctx context.Context, s *command.Session, c *command.Call, fi
 		return restoreResult{}, err
 	}
 	links, subscribers := state.Graph.Totals()
-	restricted := state.HasRights() || state.Grants.Len() > 0 || !state.Grants.Policy().IsZero()
-	return restoreResult{Saved: saved, restricted: restricted, Restored: api.Restored{
+	return restoreResult{Saved: saved, restricted: restrictsAccess(state), Restored: api.Restored{
 		From: h.ClusterID, FromIndex: h.Index, Index: state.Index, Digest: state.Digest().String(),
 		Topics: h.Topics, Links: links, Subscribers: subscribers, Routes: h.Routes, MEIDs: h.MEIDs,
-		Access: accessInDir(c, cmp.Or(r.Replaced, &fsm.View{}), content, state), Takeover: takeover,
+		Access: accessInDir(c, old, content, state), Takeover: takeover,
 	}}, nil
 }
 
@@ -180,6 +185,9 @@ func printDurableEvents(s *command.Session, spool, remedy string) {
 // accessInDir describes the tokens and grants of state, which a restore of content has made of old.
 func accessInDir(c *command.Call, old, content, state *fsm.View) *api.RestoredAccess {
 	access := &api.RestoredAccess{Skipped: []string{}, Open: !state.HasRights() && c.Text("tls-ca") == ""}
+	if old.Predates(content) { // --with-access has kept nothing of old
+		old = &fsm.View{}
+	}
 	if merged, skipped, err := old.AddAccess(content); err == nil && c.Bool("with-access") {
 		access.Tokens = len(merged.Tokens) - len(old.Tokens)
 		access.Grants = merged.Grants.Len() - old.Grants.Len()
