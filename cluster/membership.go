@@ -99,9 +99,11 @@ func (n *Node) checkMayJoin(state lifecycle.State, address string, other discove
 	if len(view.Servers) < 2 {
 		remedy = "save its graph with `floe graph`, if it is still needed, and"
 	}
+	self, _ := view.Member(n.ID())
 	return refused(CodeOtherCluster, "node %s belongs to cluster %s, %s to cluster %s; nothing was changed. "+
-		"To join that cluster, %s stop it; its data is in %s: %s, and start with --join %[3]s",
-		n.ID(), cluster, address, other.Cluster, remedy, n.cfg.DataDir, advice.MoveAside)
+		"To add that node to this cluster, run `floe join %s --addr ADDRESS` with that node's HTTP address. "+
+		"To move node %[1]s to that cluster instead, %[6]s stop it; its data is in %s: %s, and start with --join %[3]s",
+		n.ID(), cluster, address, other.Cluster, cmp.Or(self.Address("peer"), "MEMBER"), remedy, n.cfg.DataDir, advice.MoveAside)
 }
 
 // UseJoinToken replaces Config.JoinToken for later join requests.

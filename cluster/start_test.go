@@ -323,6 +323,9 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 		if strings.Contains(err.Error(), "floe leave") || !strings.Contains(err.Error(), "floe graph") || !strings.Contains(err.Error(), "--join "+c.Nodes[0].Address) {
 			t.Errorf("join: %v; the last node of a cluster can't leave it", err)
 		}
+		if reversed := "`floe join " + other.Address + " --addr "; !strings.Contains(err.Error(), reversed) {
+			t.Errorf("join: %v, want the other direction, %s", err, reversed)
+		}
 		var u *cluster.Unreachable
 		if err := other.Join(t.Context(), c.Network.NewAddress(), "test"); !errors.As(err, &u) {
 			t.Errorf("join through an unused address: %v, want unreachable", err)

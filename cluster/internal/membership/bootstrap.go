@@ -55,7 +55,7 @@ func (j *Joiner) backupConflict(hellos []discovery.Hello) string {
 	for _, h := range hellos {
 		if j.hasOtherState(h) {
 			return fmt.Sprintf("in no cluster yet: this node holds a restored backup (%s), but node %s at %s has "+
-				"another state; to restore, stop that node and run floe restore there with the same file. "+
+				"another state; to restore, first stop all nodes, then run floe restore on that one with the same file. "+
 				"To keep a running cluster instead, run floe remove for this node there, and start it on an empty data directory %s",
 				j.Backup, h.ID, h.Address, advice.WithJoin)
 		}

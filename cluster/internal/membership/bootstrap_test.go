@@ -140,6 +140,20 @@ func TestSmallestOfTheExpectedNodesBootstraps(t *testing.T) {
 	}
 }
 
+func TestBackupConflictNamesBothRemediesOnlyForANodeWithAnotherState(t *testing.T) {
+	j := &Joiner{}
+	j.Backup = "index 7 of cluster c"
+	restored := discovery.Hello{ID: "n1", State: logstore.Member, Backup: j.Backup}
+	empty := discovery.Hello{ID: "n2", State: logstore.New}
+	equal(t, "conflict", j.backupConflict([]discovery.Hello{restored, empty}), "")
+
+	running := discovery.Hello{ID: "n3", Address: "c:1", State: logstore.Member}
+	conflict := j.backupConflict([]discovery.Hello{restored, empty, running})
+	wantText(t, "conflict", conflict, "(index 7 of cluster c), but node n3 at c:1 has another state")
+	wantText(t, "conflict", conflict, "first stop all nodes, then run floe restore on that one with the same file")
+	wantText(t, "conflict", conflict, "run floe remove for this node there, and start it on an empty data directory with --join")
+}
+
 func TestNewNodeWithoutAJoinListBootstraps(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := newNode(t, logstore.New, false)

@@ -197,6 +197,9 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 			level = hclog.Warn
 		}
 		problem = fmt.Sprintf("can't join through %s yet: %v", h.Address, err)
+		if rpc.CodeOf(err) == rpc.CodeToken {
+			problem += "; this node does not read --join-token-file again, so after you replace that file, restart it or run floe join"
+		}
 	}
 	if j.Rejoin && len(hellos) < len(probes) {
 		return false, nil // an unresponsive node may hold the cluster's data

@@ -60,6 +60,7 @@ func TestBeginRetriesOnlyARefusalThatMayPass(t *testing.T) {
 	}{
 		"no leader":           {code: rpc.CodeNoQuorum, log: `[INFO]  problem: what="can't join through c:1 yet`},
 		"token":               {code: rpc.CodeToken, log: "[WARN]"},
+		"token file":          {code: rpc.CodeToken, log: "after you replace that file, restart it or run floe join"},
 		"duplicate":           {code: rpc.CodeDuplicate, err: "the id belongs to a member"},
 		"duplicate, --rejoin": {code: rpc.CodeDuplicate, rejoin: true, log: "[WARN]"},
 		"version":             {code: rpc.CodeVersion, err: "c:1 refused"},

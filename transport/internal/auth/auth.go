@@ -129,6 +129,9 @@ func (a *Authorizer) identify(v *fsm.View, c Credentials, d *Decision) error {
 	case !a.Optional && !a.Required(v):
 		d.Role = fsm.RoleCluster
 	case c.Token != nil:
+		if a.TLS && !v.HasRights() {
+			return errors.New("unknown token: this node has no access tokens yet, so use a client certificate, without a token")
+		}
 		t, known := v.Token(*c.Token)
 		if !known || t.Joins() {
 			return errors.New("unknown token")

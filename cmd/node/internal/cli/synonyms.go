@@ -18,7 +18,7 @@ var verbSynonyms = []string{
 // commandSynonyms maps a command to what users of similar tools would type for it. A phrase of two words is written
 // with a slash.
 var commandSynonyms = map[string]string{
-	"start":          "run serve server agent up",
+	"start":          "run serve server agent up bootstrap init",
 	"config check":   "validate",
 	"settings":       "set config/set config/get config/show config/list",
 	"ready":          "health healthcheck ping",
@@ -45,7 +45,7 @@ var commandSynonyms = map[string]string{
 	"disconnect":     "kick",
 	"members":        "nodes node peers cluster members/list members/ls clusters/members",
 	"join":           "members/add",
-	"remove":         "delete rm members/remove members/delete members/rm",
+	"remove":         "delete rm force-leave remove-peer members/remove members/delete members/rm",
 	"transfer":       "move-leader stepdown step-down",
 	"backup":         "snapshot save dump backup/save backup/create",
 	"backup inspect": "inspect verify backup/verify backup/check backup/status backup/show backup/info",

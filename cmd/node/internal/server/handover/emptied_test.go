@@ -66,6 +66,18 @@ func TestRemedyDependsOnWhetherTheEmptiedMemberIsAReplica(t *testing.T) {
 	})
 }
 
+func TestDurableEventsOfAnEmptiedMemberNeedOnlyASalvage(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := New(w.a.service.config)
+		a.remember(report{Handover: api.Handover{Node: "b", Remaining: 3, Durable: 2}})
+		a.remember(report{Handover: api.Handover{Node: "b"}, EmptyRun: "second"})
+		got := strings.Join(a.Problems(), "")
+		if !strings.Contains(got, "run floe salvage") || strings.Contains(got, "remove") {
+			t.Errorf("got %q, want floe salvage and no removal", got)
+		}
+	})
+}
+
 func TestReplicaThatReportsBeforeItHasRegisteredGetsTheRemedyForReplicas(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		config := w.a.service.config
@@ -80,7 +92,7 @@ func TestReplicaThatReportsBeforeItHasRegisteredGetsTheRemedyForReplicas(t *test
 		want := "node b has returned with an empty directory, and its former one held 3 queued events (2 durable); " +
 			"if that is intact, replay any failed events, drain and stop the replica, swap the two directories, and start it, " +
 			"with a new join token if it needs one; if it is damaged, run floe salvage on its spool; " +
-			"this report lasts ten minutes, even if the events arrive sooner"
+			"this report lasts 10 minutes, even if the events arrive sooner"
 		if got := strings.Join(a.Problems(), "\n"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

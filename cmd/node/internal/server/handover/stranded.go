@@ -97,8 +97,8 @@ func (s *Service) recentlyEmptied(durable bool) (texts []string) {
 	maps.DeleteFunc(s.emptied, func(_ emptiedNote, at time.Time) bool { return time.Since(at) > warningTime })
 	for note := range s.emptied {
 		if (note.durable > 0) == durable {
-			texts = append(texts, fmt.Sprintf("%s; if that is intact, %s; if it is damaged, run floe salvage on its spool; "+
-				"this report lasts ten minutes, even if the events arrive sooner", note, s.remedyForEmptied(note.node)))
+			texts = append(texts, fmt.Sprintf("%s; %s; this report lasts %.0f minutes, even if the events arrive sooner",
+				note, s.remedyForEmptied(note), warningTime.Minutes()))
 		}
 	}
 	return texts
@@ -106,13 +106,16 @@ func (s *Service) recentlyEmptied(durable bool) (texts []string) {
 
 // remedyForEmptied says how to deliver the events in a node's former directory. It must be chosen when the status is
 // read: the node's first report can arrive before the node has joined again and registered as a replica.
-func (s *Service) remedyForEmptied(node string) string {
-	member, _ := s.config.Cluster.View().Member(node)
-	if s.config.IsReplica(member) {
-		return "replay any failed events, drain and stop the replica, swap the two directories, and start it, " +
-			"with a new join token if it needs one"
+func (s *Service) remedyForEmptied(note emptiedNote) string {
+	member, _ := s.config.Cluster.View().Member(note.node)
+	switch {
+	case s.config.IsReplica(member):
+		return "if that is intact, replay any failed events, drain and stop the replica, swap the two directories, and start it, " +
+			"with a new join token if it needs one; if it is damaged, run floe salvage on its spool"
+	case note.durable > 0:
+		return "to recover the durable events, run floe salvage on that directory's spool"
 	}
-	return "remove the node and start it there to hand them over"
+	return "if that is intact, remove the node and start it there to hand them over" // floe salvage reads only durable events
 }
 
 // noteEmptied records what a node held before it returned without its data. s.mu must be held.
