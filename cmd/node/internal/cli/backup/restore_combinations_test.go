@@ -145,6 +145,7 @@ func newAccessHistory(t *testing.T) *accessHistory {
 
 	h.run(t, data, func(floe func(string) string) {
 		floe("token remove late")
+		floe("token add newest --role read")
 		floe("cert revoke " + revokedAfter)
 	})
 	h.withdrawnLater = append(h.withdrawnLater, certificateCredential(revokedAfter))
@@ -233,6 +234,9 @@ func (h *accessHistory) checkOutput(t *testing.T, n restoredNode) {
 		if strings.Contains(line, "unlike in the backup") {
 			named += line
 		}
+	}
+	if n.hadBackupsCluster() && named != "" {
+		t.Errorf("%s: the plan doubts a directory whose age is known: %s", n, named)
 	}
 	for _, c := range h.refused {
 		want := n.isOneOf(formerDir, foreignDir) && c.worksIn(n.state)
