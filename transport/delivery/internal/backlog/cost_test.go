@@ -225,6 +225,36 @@ func TestWrittenEventsStayInSpareMemoryWhileTheirReaderMoves(t *testing.T) {
 	})
 }
 
+// The backlog is constant and larger than cacheMark. The reader takes it in half a second, or in five.
+func TestOnlyAReaderLessThanASecondBehindReturnsFromDisk(t *testing.T) {
+	const backlog, size, rounds = 100, 64 << 10, 40
+	for perRound, returns := range map[int]bool{10: true, 1: false} {
+		virtual.Test(t, func(t *testing.T) {
+			g := open(t, crashfs.New(), 1, Config{Memory: 24 << 20})
+			g.publish(0, backlog, size)
+			time.Sleep(2 * time.Second)
+			next := 0
+			flow := func() {
+				for range rounds {
+					g.publish(backlog+next, backlog+next+perRound, size)
+					if got := g.readers[0].take(perRound); !slices.Equal(got, sequence(next, next+perRound)) {
+						t.Fatalf("took %s, want %d events from %d", ranges(got), perRound, next)
+					}
+					next += perRound
+					time.Sleep(50 * time.Millisecond)
+				}
+			}
+			flow()
+			before := g.disk.Written()
+			flow()
+			written, onDisk := g.disk.Written()-before, g.readers[0].SpooledBytes()
+			if returned := written < size && onDisk == 0; returned != returns {
+				t.Errorf("at %d events a round, %d bytes were written and %d are only on disk", perRound, written, onDisk)
+			}
+		})
+	}
+}
+
 func TestCopyFromDiskIsRecycledOnlyIfTheOriginalCouldBe(t *testing.T) {
 	for original, want := range map[*Event]bool{Borrow(0, 8): true, new(Event): false} {
 		copied := entryOf(new(Entry{Event: original}.record(true)), true)

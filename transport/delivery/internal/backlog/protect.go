@@ -237,19 +237,30 @@ func (t *tape) evictBehind(now int64) {
 	if t.first == t.written {
 		return
 	}
-	before, moving := t.written.Events, false
+	before := t.written.Events
+	var mark int64
 	for c, s := range t.spans {
 		if !c.behind() && s.inMemory() {
 			before = min(before, s.at.Events)
-		} else {
-			moving = moving || c.moving(now)
+		} else if c.moving(now) {
+			mark = max(mark, c.evictionMark(now))
 		}
 	}
-	if s := t.log.store; moving {
-		offset := t.first.Offset + s.used.Load() - s.mark(cacheMark)
+	if s := t.log.store; mark > 0 {
+		offset := t.first.Offset + s.used.Load() - s.mark(mark)
 		before = min(before, t.search(func(p spool.Pos) bool { return p.Offset >= offset }).Events)
 	}
 	t.evict(before)
+}
+
+// evictionMark returns the watermark above which the written events of a moving cursor leave memory. A cursor that takes
+// its backlog within a second is behind only while it reads from disk. It gets the room to return to memory, or else all
+// later events would pass through the disk too.
+func (c *Cursor) evictionMark(now int64) int64 {
+	if c.size().Events <= c.rate(now) {
+		return lowMark
+	}
+	return cacheMark
 }
 
 func (t *tape) needSync() {
