@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -24,7 +25,8 @@ func (n *Node) checkProposable(op fsm.Op) error {
 }
 
 // checkVersion refuses an op that needs a higher cluster version. The state would refuse it too, but only on the nodes
-// that know the op: an older release halts at an unknown kind, and ignores unknown fields.
+// that know the op: an older release halts at an unknown kind, and ignores unknown fields. It raises the
+// version for an op that is meant to do so; see [fsm.View.RaisedFor].
 func (n *Node) checkVersion(ctx context.Context, op fsm.Op) error {
 	if supports(n.state.View(), op) {
 		return nil
@@ -37,9 +39,16 @@ func (n *Node) checkVersion(ctx context.Context, op fsm.Op) error {
 	if err != nil || supports(view, op) {
 		return err
 	}
-	return &fsm.Refusal{Kind: fsm.ErrVersion, Detail: fmt.Sprintf(
-		"this needs cluster version %d, but the cluster is at %d; upgrade all nodes first",
-		fsm.MinVersion(op), view.Version)}
+	raised, err := view.RaisedFor(op)
+	if err != nil {
+		return err
+	}
+	result, err := view.Try(op) // a refused op must not end the way back to the last release
+	if err != nil || result.Refused != nil {
+		return cmp.Or(err, result.Err())
+	}
+	_, err = n.Propose(ctx, fsm.RaiseVersion{Version: raised.Version}, "node "+n.ID())
+	return err
 }
 
 func supports(view *fsm.View, op fsm.Op) bool { return fsm.MinVersion(op) <= max(view.Version, 1) }

@@ -40,7 +40,7 @@ func TestClusterStaysAtTheVersionOfItsOldestVoter(t *testing.T) {
 		old.RewriteHello(func(*cluster.Hello) {})
 		c.Network.HealAll()
 		time.Sleep(5 * time.Second)
-		if got := leader.View().Version; got != fsm.ProgramVersion {
+		if got := leader.View().Version; got != fsm.AutomaticVersion {
 			t.Errorf("cluster version after the upgrade = %d, want the newest", got)
 		}
 	})

@@ -92,6 +92,7 @@ func (o Unlink) apply(d *draft) (Result, error) {
 }
 
 func (o Subscribe) apply(d *draft) (Result, error) {
+	o.Subscription.Group = ""                    // only AddGroup declares one
 	if !d.mayReceive(o.Topic, &o.Subscription) { // a grant changed after the adapter checked the request
 		return Result{}, &Refusal{Kind: ErrDenied, Name: o.Topic, Detail: "the client lacks subscribe on it"}
 	}
@@ -101,6 +102,9 @@ func (o Subscribe) apply(d *draft) (Result, error) {
 }
 
 func (o Unsubscribe) apply(d *draft) (Result, error) {
+	if err := d.checkNotGroup(o.Topic, o.Identity); err != nil {
+		return Result{}, err
+	}
 	g, removed, err := d.Graph.Unsubscribe(o.Topic, o.Identity, 0)
 	d.Graph = g
 	return Result{Count: count(removed)}, err
@@ -120,7 +124,7 @@ func (d *draft) reap(v Verdict) bool {
 	if !exists {
 		return false
 	}
-	if s := d.Graph.FindSubscription(name, v.Identity); s != nil && s.TakenOver != v.TakenOver {
+	if s := d.Graph.FindSubscription(name, v.Identity); s != nil && (s.TakenOver != v.TakenOver || s.Group != "") {
 		return false
 	}
 	if g, removed, err := d.Graph.Unsubscribe(name, v.Identity, v.Serial); err == nil && removed {
@@ -177,7 +181,7 @@ func (o Batch) apply(d *draft) (Result, error) {
 // iterate over it.
 func changesGraphOnce(op Op) bool {
 	switch op.(type) {
-	case CreateTopic, DestroyTopic, Link, Unlink, Subscribe, Unsubscribe:
+	case CreateTopic, DestroyTopic, Link, Unlink, Subscribe, Unsubscribe, AddGroup, DropGroup:
 		return true
 	}
 	return false

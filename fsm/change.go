@@ -68,6 +68,8 @@ type SubscriptionChange struct {
 	Topic    string          `codec:"t"`
 	Identity topics.Identity `codec:"i"`
 	Made     bool            `codec:"m,omitempty"`
+	// Group is set for a durable queue group, whose name is that of Identity.
+	Group bool `codec:"g,omitempty"`
 	// Was is the complete subscription. It is set only if the subscription was removed along with its topic.
 	Was *topics.Subscription `codec:"w,omitempty"`
 }

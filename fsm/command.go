@@ -53,9 +53,10 @@ const (
 
 	// A fence is formatMsgpack for the command that enters a cluster version. Older releases accept any version number, and
 	// would then replay the later commands with other results. They stop at an unknown format.
-	formatFence7 = 3
-	formatFence8 = 4
-	formatFence9 = 5
+	formatFence7  = 3
+	formatFence8  = 4
+	formatFence9  = 5
+	formatFence10 = 6
 )
 
 // MaxCommand is the largest encoded command, in bytes.
@@ -155,7 +156,9 @@ func formatOf(op Op) byte {
 		return format
 	}
 	switch {
-	case version >= Version9:
+	case version >= Version10:
+		return formatFence10
+	case version == Version9:
 		return formatFence9
 	case version == Version8:
 		return formatFence8
@@ -171,7 +174,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		return nil, fmt.Errorf("invalid size of %d bytes", len(b))
 	}
 	switch b[0] {
-	case formatMsgpack, formatFence7, formatFence8, formatFence9:
+	case formatMsgpack, formatFence7, formatFence8, formatFence9, formatFence10:
 		return b[1:], nil
 	case formatSnappy:
 		if n, err := snappy.DecodedLen(b[1:]); err == nil && n >= MaxCommand {
@@ -179,7 +182,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		}
 		return snappy.Decode(nil, b[1:])
 	}
-	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence9)
+	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence10)
 }
 
 func encodeOp(enc *codec.Encoder, op Op) error {

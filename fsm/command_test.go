@@ -56,6 +56,8 @@ func golden() map[string]fsm.Command {
 		"set-cluster-gw":   fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "6e1d", Gateways: []string{"10.0.0.2:7400"}}},
 		"replace-cluster":  fsm.ReplaceCluster{Cluster: fsm.Peer{Name: "east", ID: "6e1e"}, Topics: map[string]topics.ID{"a": 3, "b": 7}},
 		"raise-version":    fsm.RaiseVersion{Version: 2},
+		"add-group":        fsm.AddGroup{Topic: "orders", Name: "billing"},
+		"drop-group":       fsm.DropGroup{Topic: "orders", Name: "billing"},
 
 		"stage-restore":  fsm.StageRestore{Restore: 7, Part: 1, Data: []byte{1, 2}},
 		"commit-restore": fsm.CommitRestore{Restore: 7, Parts: 2},

@@ -24,7 +24,7 @@ func (e *effect) isNoOp(op Op) bool {
 		return known && was.Equal(o.Member)
 	case ChangeRoutes, CommitRoutes, ChangeFacts:
 		return e.before.Routes.Version == e.after.Routes.Version
-	case Unsubscribe, Batch, Link, EndSubscriptions, Reap:
+	case Unsubscribe, AddGroup, Batch, Link, EndSubscriptions, Reap:
 		return !e.change.OfContent() && (e.change.Name == "" || e.sameSettings())
 	}
 	return false
@@ -80,6 +80,10 @@ func (e *effect) names(op Op) []string {
 	case TakeOver:
 		return []string{o.Topic}
 	case Unsubscribe:
+		return []string{o.Topic}
+	case AddGroup:
+		return []string{o.Topic}
+	case DropGroup:
 		return []string{o.Topic}
 	case Reap:
 		var names []string
@@ -184,7 +188,7 @@ func copied[E any](e *E) *E {
 // records removed subscriptions in full.
 func (e *effect) subscriptions(topic string, was, is []topics.Subscription, keep bool) {
 	note := func(s *topics.Subscription, made bool) {
-		c := SubscriptionChange{Topic: topic, Identity: s.Identity, Made: made}
+		c := SubscriptionChange{Topic: topic, Identity: s.Identity, Made: made, Group: s.Group != ""}
 		if keep {
 			c.Was = copied(s)
 		}

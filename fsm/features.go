@@ -86,8 +86,16 @@ const (
 	//     they are used before the cluster has this version
 	Version9 = 9
 
+	// Version10 is the cluster version of release v0.10.0. It adds durable queue groups: [AddGroup], [DropGroup], and the
+	// bundles between nodes that carry their events and answers. A cluster enters it with its first group; see
+	// [View.RaisedFor].
+	Version10 = 10
+
 	// ProgramVersion is the newest cluster version that this binary supports.
-	ProgramVersion = Version9
+	ProgramVersion = Version10
+
+	// AutomaticVersion is the newest cluster version that a cluster starts with, or reaches by itself.
+	AutomaticVersion = Version9
 
 	// HistoryVersion is the first cluster version that records the change history.
 	HistoryVersion = Version3

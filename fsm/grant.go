@@ -61,9 +61,10 @@ func (v *View) hasAccessToken(name string) bool {
 	return slices.ContainsFunc(v.Tokens, func(t Token) bool { return t.Name == name && !t.Joins() })
 }
 
-// mayReceive reports whether the owner of a subscription may subscribe to a topic. An unknown owner is anonymous.
+// mayReceive reports whether the owner of a subscription may subscribe to a topic. An unknown owner is anonymous. A queue
+// group has none: the grants apply to its workers.
 func (v *View) mayReceive(topic string, s *topics.Subscription) bool {
-	if v.Grants == nil {
+	if v.Grants == nil || s.Group != "" {
 		return true
 	}
 	owner := access.ParseClient(s.Owner)

@@ -77,8 +77,9 @@ func (v *View) inverseGraph(b Batch, after *View) []Op {
 	}
 	for _, s := range e.change.Subscriptions {
 		if !s.Made {
-			was := v.Graph.FindSubscription(s.Topic, s.Identity)
-			rest = append(rest, Subscribe{Topic: s.Topic, Subscription: *was})
+			rest = append(rest, resubscribeOp(s.Topic, *v.Graph.FindSubscription(s.Topic, s.Identity)))
+		} else if s.Group {
+			unlinks = append(unlinks, DropGroup{Topic: s.Topic, Name: s.Identity.Name})
 		}
 	}
 	return slices.Concat(unlinks, destroys, creates, rest)

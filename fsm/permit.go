@@ -28,6 +28,10 @@ func (v *View) Permits(p *access.Permissions, op Op) error {
 		return v.checkSubscription(p, o.Topic, &o.Subscription)
 	case Unsubscribe:
 		return v.checkUnsubscribe(p, o)
+	case AddGroup:
+		return p.Check(access.Manage, o.Topic)
+	case DropGroup:
+		return p.Check(access.Manage, o.Topic)
 	case Revert:
 		return nil // the other ops of its batch make the changes
 	case Batch:

@@ -45,6 +45,8 @@ type CommitRestore struct {
 	Replace bool `codec:"r,omitempty"`
 	// Copy sets [Distribution.Copy]. It needs [Version7].
 	Copy bool `codec:"c,omitempty"`
+	// Groups must be set if the backup is of [Version10], so that the cluster enters that version first.
+	Groups bool `codec:"g,omitempty"`
 }
 
 // Kind implements [Op].
@@ -93,7 +95,15 @@ func (v *View) Restorable(backup *View) error {
 	if err := v.restorable(); err != nil {
 		return err
 	}
-	return backup.checkCompatible(v)
+	raised, err := v.raisedForBackup(backup)
+	if err != nil {
+		return err
+	}
+	return backup.checkCompatible(raised)
+}
+
+func (v *View) raisedForBackup(backup *View) (*View, error) {
+	return v.RaisedFor(CommitRestore{Groups: backup.Version >= Version10})
 }
 
 // Replaceable reports whether no client has changed the state, so that a restore or a join may replace it. What the nodes
@@ -158,6 +168,10 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 
 // Preview returns the state that the op would make of current, with the given backup. The error is a *[Refusal].
 func (o CommitRestore) Preview(current, backup *View) (*View, error) {
+	current, err := current.raisedForBackup(backup)
+	if err != nil {
+		return nil, err
+	}
 	d := &draft{View: *current, at: current.Index + 1 + current.Shift}
 	if _, err := o.install(d, backup); err != nil {
 		return nil, refusal(err)
@@ -248,7 +262,7 @@ func withCurrentSubscribers(restored, current *topics.Graph) (*topics.Graph, err
 		topic := *t
 		topic.Subscriptions = slices.Clone(t.Subscriptions)
 		for i, saved := range t.Subscriptions {
-			if s, found := running[saved.Identity]; found {
+			if s, found := running[saved.Identity]; found && s.Group == saved.Group {
 				s.Serial = saved.Serial // in a running cluster, Graph.Succeeding gives the subscription a new serial
 				topic.Subscriptions[i] = s
 			}

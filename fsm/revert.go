@@ -45,8 +45,8 @@ func revertedTo(op Op) uint64 {
 	return 0
 }
 
-// RevertTo returns a batch that reverts topics, links, costs, loaded routes and MEIDs to their state at index. The
-// batch is empty if nothing differs. A destroyed topic is recreated with a new id, and with the subscriptions that the
+// RevertTo returns a batch that reverts topics, links, costs, queue groups, loaded routes and MEIDs to their state at
+// index. The batch is empty if nothing differs. A destroyed topic is recreated with a new id, and with the subscriptions that the
 // grants still permit. Other subscriptions, the RIC inventory and derived routes are left unchanged. The error is a
 // *[Refusal] of kind [ErrNoRevert].
 func (v *View) RevertTo(index uint64) (Batch, error) {
@@ -59,7 +59,7 @@ func (v *View) RevertTo(index uint64) (Batch, error) {
 			v.History.Floor(), index)
 	}
 	p := revertPlan{view: v, topics: map[string]bool{}, links: map[linkKey]LinkChange{}, meids: map[string]string{},
-		subscribers: map[string][]topics.Subscription{}, routes: map[routing.Key][]RouteRecord{}}
+		subscribers: map[string][]topics.Subscription{}, routes: map[routing.Key][]RouteRecord{}, groups: map[AddGroup]bool{}}
 	for _, c := range slices.Backward(changes) {
 		if c.Kind == KindCommitRestore {
 			return Batch{}, refusef(ErrNoRevert, "a backup was restored at index %d, which cleared the history; "+
@@ -84,6 +84,7 @@ type revertPlan struct {
 	topics      map[string]bool // whether the topic existed
 	links       map[linkKey]LinkChange
 	subscribers map[string][]topics.Subscription // subscriptions of destroyed topics
+	groups      map[AddGroup]bool                // whether the group existed
 	routes      map[routing.Key][]RouteRecord
 	meids       map[string]string
 }
@@ -110,8 +111,13 @@ func (p *revertPlan) undo(c *Change) {
 		p.links[key] = l
 	}
 	for _, s := range c.Subscriptions {
-		if s.Was != nil {
+		if s.Was != nil && !s.Group {
 			p.subscribers[s.Topic] = append(p.subscribers[s.Topic], *s.Was)
+		}
+	}
+	for _, s := range slices.Backward(c.Subscriptions) {
+		if s.Group {
+			p.groups[AddGroup{Topic: s.Topic, Name: s.Identity.Name}] = !s.Made
 		}
 	}
 	for i := range c.Routes {
@@ -137,7 +143,9 @@ func (p *revertPlan) ops() ([]Op, error) {
 	if err != nil {
 		return nil, err
 	}
+	dropGroups, addGroups := p.groupOps()
 	ops = append(ops, unlinks...)
+	ops = append(ops, dropGroups...)
 	back := []string{}
 	for _, name := range slices.Sorted(maps.Keys(p.topics)) {
 		switch was, is := p.topics[name], p.view.Graph.Topic(name) != nil; {
@@ -149,6 +157,7 @@ func (p *revertPlan) ops() ([]Op, error) {
 		}
 	}
 	ops = append(ops, links...)
+	ops = append(ops, addGroups...)
 	for _, name := range back {
 		for _, s := range p.subscribers[name] {
 			if p.view.mayReceive(name, &s) {
@@ -158,6 +167,22 @@ func (p *revertPlan) ops() ([]Op, error) {
 		}
 	}
 	return ops, nil
+}
+
+// groupOps returns the DropGroup ops and the AddGroup ops of the revert.
+func (p *revertPlan) groupOps() (drops, adds []Op) {
+	groups := slices.SortedFunc(maps.Keys(p.groups), func(a, b AddGroup) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name))
+	})
+	for _, g := range groups {
+		switch was, is := p.groups[g], p.view.Graph.HasGroup(g.Topic, g.Name); {
+		case is && !was:
+			drops = append(drops, DropGroup(g))
+		case was && !is:
+			adds = append(adds, g)
+		}
+	}
+	return drops, adds
 }
 
 // linkOps returns the Unlink ops and the Link ops of the revert.

@@ -24,18 +24,19 @@ import (
 // nodes at the same index write identical bytes. A snapshot uses the oldest format that can hold the state, so that
 // older binaries can read it if possible. Format 2 added routes. Format 3 added apps, distribution settings, restored
 // backups, tokens and the history. Format 4 added grants, which an older binary would silently drop. Format 5 added
-// the state of cluster version 6, such as policies. Formats 6 to 8 are any state of cluster versions 7 to 9.
+// the state of cluster version 6, such as policies. Formats 6 to 9 are any state of cluster versions 7 to 10.
 const (
-	snapshotMagic  = "floesnap"
-	formatGraph    = 1
-	formatRoutes   = 2
-	formatApps     = 3
-	formatGrants   = 4
-	formatVersion6 = 5
-	formatVersion7 = 6
-	formatVersion8 = 7
-	formatVersion9 = 8
-	snapshotFormat = formatVersion9
+	snapshotMagic   = "floesnap"
+	formatGraph     = 1
+	formatRoutes    = 2
+	formatApps      = 3
+	formatGrants    = 4
+	formatVersion6  = 5
+	formatVersion7  = 6
+	formatVersion8  = 7
+	formatVersion9  = 8
+	formatVersion10 = 9
+	snapshotFormat  = formatVersion10
 )
 
 // ErrSnapshot is wrapped by the error for a snapshot that cannot be decoded.
@@ -209,7 +210,9 @@ func (h *snapshotHeader) facts() (facts *derive.Facts, err error) {
 
 func (h *snapshotHeader) format() uint16 {
 	switch {
-	case h.Version >= Version9:
+	case h.Version >= Version10:
+		return formatVersion10
+	case h.Version == Version9:
 		return formatVersion9
 	case h.Version == Version8:
 		return formatVersion8

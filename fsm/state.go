@@ -212,7 +212,14 @@ func (d *draft) try(op Op) (next View, result Result, err error) {
 			err = fmt.Errorf("kind %d: panic: %v", op.Kind(), p)
 		}
 	}()
-	if need := MinVersion(op); need > max(v.Version, 1) {
+	if d.dryRun && MinVersion(op) > AutomaticVersion { // the proposer raises the version first
+		raised, err := v.RaisedFor(op)
+		if err != nil {
+			return v, Result{Refused: refusal(err)}, nil
+		}
+		d.Version = raised.Version
+	}
+	if need := MinVersion(op); need > max(d.Version, 1) {
 		detail := fmt.Sprintf("needs cluster version %d, the cluster is at %d; "+
 			"it rises by itself once all voters run a program that knows it", need, v.Version)
 		return v, Result{Refused: &Refusal{Kind: ErrVersion, Detail: detail}}, nil
@@ -221,6 +228,9 @@ func (d *draft) try(op Op) (next View, result Result, err error) {
 		return v, Result{Refused: &Refusal{Kind: ErrUnnamed}}, nil
 	}
 	result, refused := op.apply(d)
+	if refused == nil {
+		refused = d.checkGroupsStayDurable(&v)
+	}
 	if refused != nil {
 		return v, Result{Refused: refusal(refused)}, nil
 	}

@@ -62,6 +62,8 @@ const (
 	KindChangeAccess
 	KindTakeOver
 	KindKeepAccess
+	KindAddGroup
+	KindDropGroup
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -95,6 +97,8 @@ var commands = [...]spec{
 	KindTakeOver: {name: "take_over", decode: read[TakeOver], since: Version7, origin: OriginClient, content: true,
 		text: "take over the subscription %s", subject: of(TakeOver.subject)},
 	KindUnsubscribe: {name: "unsubscribe", decode: read[Unsubscribe], since: 1, origin: OriginClient, content: true},
+	KindAddGroup:    {name: "queue_group", decode: read[AddGroup], since: Version10, origin: OriginClient, content: true},
+	KindDropGroup:   {name: "queue_group_gone", decode: read[DropGroup], since: Version10, origin: OriginClient, content: true},
 	KindReap:        {name: "reap", decode: read[Reap], since: 1, origin: OriginNode, history: true, text: "found dead"},
 	KindBatch:       {name: "apply", since: 1, origin: OriginClient, content: true}, // see decodeBatch
 	KindRevert:      {name: "revert", decode: read[Revert], since: Version3, origin: OriginClient, content: true},
@@ -134,7 +138,8 @@ var commands = [...]spec{
 	KindCommitRestore: {name: "restore", decode: read[CommitRestore], since: Version3, origin: OriginClient,
 		content: true, alone: true, text: "restore a backup",
 		needs: of(func(o CommitRestore) uint32 {
-			return max(versionIf(o.Access || o.By != nil, Version5), versionIf(o.Replace || o.Copy, Version7))
+			return max(versionIf(o.Access || o.By != nil, Version5), versionIf(o.Replace || o.Copy, Version7),
+				versionIf(o.Groups, Version10))
 		})},
 	KindKeepAccess: {name: "access_kept", decode: read[KeepAccess], since: Version8, origin: OriginNode, history: true,
 		text: "use the tokens and grants that a restored node has kept"},

@@ -21,8 +21,9 @@ func (o TakeOver) subject() string {
 
 func (o TakeOver) apply(d *draft) (Result, error) {
 	s := o.Subscription
+	s.Group = "" // only AddGroup declares one
 	old := d.Graph.FindSubscription(o.Topic, s.Identity)
-	asFound := old != nil && old.Serial == s.Serial && old.TakenOver == s.TakenOver
+	asFound := old != nil && old.Group == "" && old.Serial == s.Serial && old.TakenOver == s.TakenOver
 	if !asFound || !d.samePrincipal(old.Owner, s.Owner) || !d.mayReceive(o.Topic, &s) {
 		return Subscribe(o).apply(d)
 	}

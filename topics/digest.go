@@ -51,6 +51,9 @@ func hashSubscription(t *Topic, s *Subscription) Digest {
 			w.Text(q.Key)
 			w.Text(q.Value)
 		}
+		if s.Group != "" { // other subscriptions have the same digest as in older releases
+			w.Text(s.Group)
+		}
 	})
 }
 

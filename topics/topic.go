@@ -77,6 +77,8 @@ type Subscription struct {
 	// TakenOver is the index of the last change by which a restarted subscriber took the subscription over, or 0. It is not
 	// part of the digest.
 	TakenOver uint64 `codec:"t,omitempty"`
+	// Group is the name of a durable queue group, or "" for an Ice subscriber. A group has only [GroupIdentity] and a serial.
+	Group string `codec:"g,omitempty"`
 }
 
 // Setting returns the value of a QoS key, or "" if it is absent.

@@ -128,8 +128,12 @@ func (s *backupService) readRestore(ctx context.Context, r *http.Request) (req r
 	req.commit.Copy = queryOf(r).flag("standby")
 	req.added = &api.RestoredAccess{Skipped: []string{}}
 	req.state, err = s.restorable(ctx, req.header, req.content, req.commit.Replace)
-	if err != nil || !queryOf(r).flag("with_access") {
+	if err != nil {
 		return req, err
+	}
+	req.commit.Groups = req.state.Version >= fsm.Version10
+	if !queryOf(r).flag("with_access") {
+		return req, nil
 	}
 	req.added, err = s.addedAccess(req.header, req.state)
 	if err != nil {

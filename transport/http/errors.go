@@ -47,6 +47,8 @@ var kinds = map[topics.Kind]api.Kind{
 	fsm.ErrNoToken:       api.NoSuchToken,
 	fsm.ErrGrant:         api.BadRequest,
 	fsm.ErrNoGrant:       api.NoSuchGrant,
+	fsm.ErrGroup:         api.BadRequest,
+	fsm.ErrNoGroup:       api.NotFound,
 	fsm.ErrPolicy:        api.BadRequest,
 	fsm.ErrNoPolicy:      api.NoSuchPolicy,
 	fsm.ErrLockout:       api.InUse,

@@ -235,10 +235,14 @@ func (p *replica) checkVersion(ctx context.Context, op fsm.Op) error {
 		return nil
 	}
 	v, err := p.Group.Read(ctx)
-	if err != nil || v.Version >= need {
+	if err != nil {
 		return err
 	}
-	return errorf(api.Version, "this needs cluster version %d, but the cluster is at %d; upgrade all nodes first", need, v.Version)
+	_, err = v.RaisedFor(op)
+	if refusal, refused := errors.AsType[*fsm.Refusal](err); refused {
+		return errorf(api.Version, "%s", refusal.Detail)
+	}
+	return err
 }
 
 // proposedKey is the context key of the index of the request's latest proposal. That index may be ahead of the local

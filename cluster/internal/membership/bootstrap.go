@@ -122,7 +122,7 @@ func (j *Joiner) tryBootstrap(ctx context.Context, hellos []discovery.Hello) (do
 	if enough := j.collectPromises(ctx, others, needed); !enough {
 		return false, nil
 	}
-	version := uint32(fsm.ProgramVersion)
+	version := uint32(fsm.AutomaticVersion)
 	for _, h := range others {
 		version = min(version, h.Supports)
 	}
@@ -170,7 +170,7 @@ func (j *Joiner) WillBootstrap() bool {
 
 // InitCommand returns the first command of a cluster that this node bootstraps.
 func (j *Joiner) InitCommand() fsm.Init {
-	version := cmp.Or(j.initialVersion.Load(), fsm.ProgramVersion)
+	version := cmp.Or(j.initialVersion.Load(), fsm.AutomaticVersion)
 	op := fsm.Init{ClusterID: j.Life.Cluster(), Instance: j.Instance, Version: version, Standby: j.RouteStandby}
 	if version >= fsm.Version4 {
 		op.ExpectedVoters = j.BootstrapExpect

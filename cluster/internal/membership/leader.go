@@ -92,7 +92,7 @@ func (l *Leader) unlock() { <-l.Changing }
 func (l *Leader) Maintain(ctx context.Context, view *fsm.View, pinsVersion func(members int) bool) (more bool) {
 	unfenced := l.fenceVoters(ctx, view)
 	joiners := l.promoteJoiners(ctx, view)
-	outdated := view.Version < fsm.ProgramVersion
+	outdated := view.Version < fsm.AutomaticVersion
 	if outdated && !pinsVersion(len(view.Servers)) {
 		l.raiseVersion(ctx, view)
 	}
@@ -217,7 +217,7 @@ func (l *Leader) raiseVersion(ctx context.Context, view *fsm.View) {
 		}
 	}
 	hellos := l.Peers.Poll(ctx, raftnet.Applied(view).IDs()...)
-	lowest := uint32(fsm.ProgramVersion)
+	lowest := uint32(fsm.AutomaticVersion)
 	for _, s := range view.Servers {
 		if h, ok := hellos[s.ID]; ok {
 			lowest = min(lowest, h.Supports)

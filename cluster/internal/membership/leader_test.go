@@ -67,7 +67,7 @@ func TestIncarnationsEnterTheConfigurationFromVersion5(t *testing.T) {
 }
 
 func TestVersionRisesToWhatAllVotersAndReachableNodesSupport(t *testing.T) {
-	const old, newest = 3, fsm.ProgramVersion
+	const old, newest = 3, fsm.AutomaticVersion
 	recordedOld := func(c *fakeCluster) {
 		c.apply(fsm.SetMember{Member: fsm.Member{ID: "n2", Incarnation: 7, Supports: old}})
 	}

@@ -56,7 +56,7 @@ func TestDurableTopicNeedsTheWholeUpgradeAndLinksToAnOlderCluster(t *testing.T) 
 		n.Start()
 		c.WaitVoters(3)
 	}
-	first.WaitStatus("upgraded", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
+	first.WaitStatus("upgraded", func(s api.Status) bool { return s.ClusterVersion == fsm.AutomaticVersion })
 	first.Must("policy", "set", "A", "--durable")
 	publishNumbered(t, first, 50, 100)
 	first.Kill()

@@ -1,0 +1,23 @@
+package topics
+
+// GroupCategory is the category in the identity of a durable queue group.
+const GroupCategory = "group"
+
+// GroupIdentity returns the identity under which a durable queue group subscribes.
+func GroupIdentity(name string) Identity { return Identity{Name: name, Category: GroupCategory} }
+
+// HasGroup reports whether a durable queue group is declared on a topic.
+func (g *Graph) HasGroup(topic, name string) bool {
+	s := g.FindSubscription(topic, GroupIdentity(name))
+	return s != nil && s.Group != ""
+}
+
+// Groups returns the names of the topic's durable queue groups, in order of declaration.
+func (t *Topic) Groups() (names []string) {
+	for i := range t.Subscriptions {
+		if name := t.Subscriptions[i].Group; name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
