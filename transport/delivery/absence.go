@@ -50,13 +50,24 @@ func (p *reaper) ping(ctx context.Context, idle map[*Receiver]Failure) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			f := p.hub.config.Ping(ctx, r.proxy)
+			f := r.ping(ctx)
 			if ctx.Err() == nil {
 				r.recordPing(f)
 			}
 		})
 	}
 	wg.Wait()
+}
+
+func (r *Receiver) ping(ctx context.Context) *Failure {
+	c := &r.hub.config
+	switch {
+	case r.group == "":
+		return c.Ping(ctx, r.proxy)
+	case c.Workers != nil && c.Workers(r.name, r.group) > 0:
+		return nil
+	}
+	return &Failure{Unreachable, ErrNoWorker}
 }
 
 func (r *Receiver) recordPing(f *Failure) {

@@ -211,7 +211,7 @@ func (r *Receiver) lastAttempt(now time.Time) (address string, good, known bool)
 	if last.failed.After(at) {
 		at, good = last.failed, errors.Is(last.failure.Err, syscall.ECONNREFUSED)
 	}
-	return r.addressOrLabelLocked(), good, now.Sub(at) < reachWindow
+	return r.addressOrLabelLocked(), good, now.Sub(at) < reachWindow && r.group == "" // a group has no address to reach
 }
 
 func (r *Receiver) isCondemned() bool {

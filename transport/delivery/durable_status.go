@@ -29,6 +29,9 @@ func (r *Receiver) ailment() ailment {
 		a.condition, a.cause = r.failures.condition(time.Now(), int(r.queue.Counts().Queued), r.queue.inFlight)
 	}
 	last := r.failures.last.failure
+	if r.group != "" && a.condition == absent {
+		a.cause = last.Err
+	}
 	a.gone = last.Class == Hard || errors.Is(last.Err, syscall.ECONNREFUSED)
 	return a
 }
@@ -50,6 +53,12 @@ func (h *Hub) ailments() (all []ailment) {
 
 func (a ailment) String() string {
 	who := fmt.Sprintf("durable subscriber %q of topic %q", a.label(), a.name)
+	if a.group != "" {
+		who = fmt.Sprintf("queue group %q of topic %q", a.group, a.name)
+		if text := a.describeWorkers(); text != "" {
+			return who + " " + text
+		}
+	}
 	keep := fsm.Policy{Keep: time.Duration(a.keep.Load())}
 	switch a.condition {
 	case absent:
@@ -93,7 +102,7 @@ func waitingWarnings(ailments []ailment) []string {
 	random := map[uuidGroup][]string{}
 	for _, a := range ailments {
 		switch {
-		case a.condition == absent && uuid.MatchString(a.label()):
+		case a.condition == absent && a.group == "" && uuid.MatchString(a.label()):
 			group := uuidGroup{topic: a.name, gone: a.gone}
 			random[group] = append(random[group], a.label())
 		case a.condition != stuck:

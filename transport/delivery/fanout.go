@@ -17,6 +17,8 @@ type fanout struct {
 	plan  *topics.Plan // nil if the topic does not exist
 	own   []*Receiver
 	hops  []hop
+	// groups names the durable queue groups among own.
+	groups []string
 	// byIdentity returns the topic's own subscribers. The map is built on first use.
 	byIdentity func() map[topics.Identity]*Receiver
 
@@ -32,6 +34,7 @@ type hop struct {
 	cost      int32
 	receivers []*Receiver
 	target    topics.ID // 0 if the target is outside the cluster
+	groups    []string  // names the durable queue groups among receivers
 	passed    *atomic.Uint64
 	logs      durableLogs
 }
@@ -80,6 +83,7 @@ func (t *Topic) build(v *fsm.View) *fanout {
 	}
 	if f.plan != nil && !h.stopped {
 		f.own = t.subscribers(v, f.plan.Topic)
+		f.groups = f.plan.Topic.Groups()
 		f.hops = t.hopsOf(v, f.plan)
 	}
 	t.noteDurable(f, v)
@@ -104,6 +108,7 @@ func (t *Topic) hopsOf(v *fsm.View, plan *topics.Plan) []hop {
 			continue
 		}
 		hops[i].target, hops[i].receivers = h.Target.ID, t.hub.handle(h.Target).subscribers(v, h.Target)
+		hops[i].groups = h.Target.Groups()
 	}
 	return hops
 }
@@ -135,7 +140,7 @@ func (t *Topic) subscribers(v *fsm.View, g *topics.Topic) []*Receiver {
 		r := t.newReceiver(v, s.Identity, s.Serial, s.Proxy)
 		r.takenOver = s.TakenOver
 		r.failures.setRetries(retries(s))
-		r.qos = s.QoS
+		r.qos, r.group = s.QoS, s.Group
 		r.sender = t.hub.config.Opener.Subscriber(r, g, s)
 		if old == nil {
 			r.openQueue(*t.hub.limits.Load(), t.events)
@@ -151,8 +156,11 @@ func (t *Topic) subscribers(v *fsm.View, g *topics.Topic) []*Receiver {
 }
 
 // retries parses the QoS retryCount with C's atoi, as IceStorm does. Text that is not a number, and any value below -1,
-// means no retries.
+// means no retries. A queue group is retried forever.
 func retries(s *topics.Subscription) int {
+	if s.Group != "" {
+		return -1
+	}
 	n := int(topics.ParseCost([]byte(s.Setting("retryCount"))))
 	if n < -1 {
 		return 0

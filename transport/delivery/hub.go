@@ -59,6 +59,8 @@ type Config struct {
 	// Ping returns nil if the object of an Ice proxy exists, within a limited time. If Ping is nil, only a delivery ends
 	// the absence of a durable subscriber.
 	Ping func(ctx context.Context, proxy []byte) *Failure
+	// Workers takes the place of Ping for a durable queue group. It counts the group's members on all nodes, and may be nil.
+	Workers func(topic, group string) int
 	// Record returns the line that stands for an event in a file of failed events. If it is nil, no event is set aside.
 	Record func(topic string, at time.Time, e proto.Event) []byte
 	// RecordFor, if set, replaces Record from cluster version 8 on. Its line names the recipient, for [Topic.Redeliver].

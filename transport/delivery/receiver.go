@@ -21,6 +21,7 @@ type Receiver struct {
 	serial uint64
 	proxy  []byte
 	qos    []topics.Setting
+	group  string // the name of a durable queue group
 	link   bool
 	remote *topics.Remote // set for links
 	toRMR  *messageLink   // set for links to an RMR message type

@@ -36,11 +36,7 @@ func (r *Receiver) setAside(f Failure) {
 		return
 	}
 	kind := failed.Kind{Link: r.link, TooLarge: errors.Is(f.Err, ErrTooLarge)}
-	path := kind.Mark(r.hub.budget.failed.Path(r.name, r.queue.owner.Name))
-	err := errNoRecord
-	if line := r.record(ev, at); line != nil {
-		err = r.hub.budget.setAside(path, line)
-	}
+	path, err := r.writeFailed(kind, ev, at)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if still, _ := r.exhaustedEvent(); still != ev {
@@ -60,6 +56,16 @@ func (r *Receiver) setAside(f Failure) {
 	r.reached()
 	r.notified = false
 	r.act(r.failures.stored())
+}
+
+// writeFailed appends an event to the receiver's file of failed events.
+func (r *Receiver) writeFailed(kind failed.Kind, ev *Event, at time.Time) (path string, err error) {
+	path = kind.Mark(r.hub.budget.failed.Path(r.name, r.queue.owner.Name))
+	line := r.record(ev, at)
+	if line == nil {
+		return path, errNoRecord
+	}
+	return path, r.hub.budget.setAside(path, line)
 }
 
 // record returns the line for an event in a file of failed events, or nil if this node keeps none. The line names the

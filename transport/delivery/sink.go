@@ -19,6 +19,24 @@ type bundlingSink interface {
 	PutAll(id topics.ID, name string, events []proto.Event, b *Burst)
 }
 
+// groupSink is a Sink with queue groups.
+type groupSink interface {
+	// PutExcept is like Put, but leaves out the named queue groups, which get the event from their backlogs.
+	PutExcept(groups []string, id topics.ID, name string, ev *Event, b *Burst, wait bool)
+}
+
+// putExcept passes an event to a sink. groups comes from the fan-out that queued the event, so that a concurrent declaration
+// neither doubles nor loses it.
+func putExcept(sink Sink, groups []string, id topics.ID, name string, ev *Event, b *Burst, wait bool) {
+	if groups != nil {
+		if s, ok := sink.(groupSink); ok {
+			s.PutExcept(groups, id, name, ev, b, wait)
+			return
+		}
+	}
+	sink.Put(id, name, ev, b, wait)
+}
+
 type noSink struct{}
 
 func (noSink) Put(topics.ID, string, *Event, *Burst, bool) {}

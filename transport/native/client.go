@@ -25,6 +25,7 @@ type Client struct {
 	writer Writer
 	queue  *queue
 	guard  atomic.Pointer[guard] // nil until a grant limits the client
+	jobs   jobs
 	// toldOfLosses is set, before the first subscription, if the client's protocol can report gaps.
 	toldOfLosses bool
 

@@ -178,7 +178,7 @@ func newSigner() *signer {
 
 // answerable returns the reply subject of a request in a form on which the client may publish.
 func (g *guard) answerable(reply []byte) []byte {
-	if g.publishes(reply) {
+	if IsAnswer(reply) || g.publishes(reply) {
 		return reply
 	}
 	until := uint32(math.MaxUint32)

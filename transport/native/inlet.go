@@ -67,12 +67,13 @@ func (n *Native) Run(ctx context.Context) error {
 	}
 }
 
-func (n *Native) hasSubscribers() bool { return len(n.local)+len(n.clients) > 0 }
+// needsInlets reports whether this node has subscribers, or gets answers from other nodes. n.mu must be held.
+func (n *Native) needsInlets() bool { return len(n.local)+len(n.clients) > 0 || n.awaitsAnswers }
 
 // addInlets adds an inlet for each other node if this one has subscribers, since any of them may have publishers. Run
 // starts the new inlets. n.mu must be held.
 func (n *Native) addInlets() {
-	if !n.hasSubscribers() {
+	if !n.needsInlets() {
 		return
 	}
 	for _, m := range n.config.Group.View().Members {
@@ -99,7 +100,7 @@ func (n *Native) reconcile(ctx context.Context, wg *sync.WaitGroup) {
 	for id, in := range n.inlets {
 		_, member := v.Member(id)
 		switch {
-		case !member || !n.hasSubscribers() && in.acked >= n.seq:
+		case !member || !n.needsInlets() && in.acked >= n.seq:
 			if in.cancel != nil {
 				in.cancel()
 			}
@@ -162,6 +163,7 @@ func (n *Native) runInlet(ctx context.Context, in *inlet) {
 			return
 		}
 		n.streamLost(in, err)
+		n.attempts.failVia(func(via *outlet) bool { return via.node == in.node })
 		if time.Since(began) > maxBackoff {
 			backoff.Reset()
 		}
@@ -173,7 +175,7 @@ func (n *Native) runInlet(ctx context.Context, in *inlet) {
 func (n *Native) streamLost(in *inlet, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if in.acked > 0 && n.hasSubscribers() {
+	if in.acked > 0 && n.mayMissEvents() {
 		n.noteBreach(in, err)
 	}
 	if in.acked > 0 {
@@ -317,7 +319,7 @@ func (n *Native) noteAck(in *inlet, seq uint64) {
 	}
 	in.acked, in.failing = seq, false
 	queued := n.resumeWaiters()
-	if !n.hasSubscribers() {
+	if !n.needsInlets() {
 		n.notifyChanged() // Run may now stop the inlet
 	}
 	n.mu.Unlock()

@@ -72,6 +72,8 @@ type Config struct {
 	OnStall func(s Stream, notify func(silentSince time.Time))
 	// Uptime, if set, asks another node how long its process has run. Without it, [Native.Losses] lists only timeouts.
 	Uptime func(ctx context.Context, node string) (time.Duration, error)
+	// AckTimeout is how long a worker of a durable queue group may take for an event. The default is 60 s.
+	AckTimeout time.Duration
 	// MessageSizeMax is the size limit of an event, in bytes. The default is 1 MiB.
 	MessageSizeMax int
 	// QueueEvents and QueueBytes limit each subscriber's queue; see [Native.SetQueue].
@@ -90,24 +92,29 @@ type Native struct {
 	counts    counts
 	unclaimed atomic.Uint64 // see UnclaimedReplies
 	signer    *signer
+	origin    string // see originOf
+	attempts  attempts
 	// subjects indexes the subscriptions by subject, both local and remote.
 	subjects subject.Index[*subscription]
 	bundles  atomic.Pointer[bundleLimit]
 
-	mu       sync.Mutex
-	limits   delivery.Limits
-	local    map[*Subscriber]struct{}
-	outlets  map[*outlet]struct{}
-	inlets   map[string]*inlet
-	clients  map[*Client]struct{}      // open clients that have subscribed at least once
-	patterns map[pattern]int           // number of their subscriptions per pattern; see allPatterns
-	load     int                       // total load of their subscriptions; see subscription.load
-	seq      uint64                    // interest sequence number; raised when the local topics or patterns change
-	changed  chan struct{}             // closed and replaced when the fields above change
-	groups   map[pattern]*subscription // the index entries of the local queue group members
-	waiters  waiters
-	resumed  chan struct{}   // closed and replaced when an inlet is acknowledged, fails or stops
-	losses   map[string]loss // by node
+	mu         sync.Mutex
+	limits     delivery.Limits
+	local      map[*Subscriber]struct{}
+	outlets    map[*outlet]struct{}
+	lastOutlet uint64 // see outlet.serial
+	inlets     map[string]*inlet
+	clients    map[*Client]struct{}      // open clients that have subscribed at least once
+	patterns   map[pattern]int           // number of their subscriptions per pattern; see allPatterns
+	load       int                       // total load of their subscriptions; see subscription.load
+	seq        uint64                    // interest sequence number; raised when the local topics or patterns change
+	changed    chan struct{}             // closed and replaced when the fields above change
+	groups     map[pattern]*subscription // the index entries of the local queue group members
+	waiters    waiters
+	resumed    chan struct{} // closed and replaced when an inlet is acknowledged, fails or stops
+	// awaitsAnswers is set once a durable queue group has had a worker on another node. The inlets then stay open.
+	awaitsAnswers bool
+	losses        map[string]loss // by node
 
 	closed map[topics.ID]delivery.Counts // the counters of former subscribers
 }
@@ -116,6 +123,8 @@ type Native struct {
 type interest struct {
 	local  map[topics.ID][]*Subscriber
 	remote map[topics.ID][]*outlet
+	// byOrigin has the newest outlet for each node.
+	byOrigin map[string]*outlet
 }
 
 type counts struct{ offered, delivered, dropped, removed, between, withoutTopic atomic.Uint64 }
@@ -144,13 +153,16 @@ func New(config Config) *Native {
 		config: config, log: config.Log, closed: map[topics.ID]delivery.Counts{},
 		local: map[*Subscriber]struct{}{}, outlets: map[*outlet]struct{}{}, inlets: map[string]*inlet{},
 		clients: map[*Client]struct{}{}, groups: map[pattern]*subscription{}, losses: map[string]loss{},
-		changed: make(chan struct{}), resumed: make(chan struct{}), signer: newSigner(),
+		changed: make(chan struct{}), resumed: make(chan struct{}), signer: newSigner(), origin: originOf(config.Node),
 	}
 	if n.log == nil {
 		n.log = hclog.NewNullLogger()
 	}
 	if n.config.MessageSizeMax <= 0 {
 		n.config.MessageSizeMax = 1 << 20
+	}
+	if n.config.AckTimeout <= 0 {
+		n.config.AckTimeout = time.Minute
 	}
 	if hub, ok := config.Hub.(interface{ Budget() *delivery.Budget }); ok {
 		n.budget = hub.Budget()
@@ -333,7 +345,7 @@ func (n *Native) ByTopic() map[topics.ID]delivery.Counts {
 
 // rebuildInterest recomputes n.wants from the subscribers and outlets. n.mu must be held.
 func (n *Native) rebuildInterest() {
-	w := &interest{local: map[topics.ID][]*Subscriber{}, remote: map[topics.ID][]*outlet{}}
+	w := &interest{local: map[topics.ID][]*Subscriber{}, remote: map[topics.ID][]*outlet{}, byOrigin: map[string]*outlet{}}
 	for s := range n.local {
 		for id := range s.names {
 			w.local[id] = append(w.local[id], s)
@@ -342,6 +354,10 @@ func (n *Native) rebuildInterest() {
 	for o := range n.outlets {
 		for _, id := range o.ids {
 			w.remote[id] = append(w.remote[id], o)
+		}
+		origin := originOf(o.node)
+		if other := w.byOrigin[origin]; o.serial > 0 && (other == nil || other.serial < o.serial) {
+			w.byOrigin[origin] = o
 		}
 	}
 	n.wants.Store(w)

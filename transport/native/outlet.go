@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"floe/topics"
@@ -21,6 +22,9 @@ type outlet struct {
 	node  string
 	stall stall
 	ids   []topics.ID // guarded by Native.mu
+	// serial orders the outlets. It is 0 until the first interest arrives, and guarded by Native.mu.
+	serial uint64
+	closed atomic.Bool
 	// patterns holds that node's subscriptions by subject. Only the stream's reader uses it.
 	patterns map[pattern]*subscription
 }
@@ -50,6 +54,8 @@ func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 	})
 	err := n.readInterests(ctx, o, s)
 	n.dropOutlet(o)
+	o.closed.Store(true)
+	n.attempts.failVia(func(via *outlet) bool { return via == o })
 	cancel()
 	writer.Wait()
 	o.queue.close()
@@ -89,10 +95,15 @@ func (n *Native) readInterests(ctx context.Context, o *outlet, s Stream) error {
 func (n *Native) setTopics(o *outlet, ids []topics.ID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !slices.Equal(o.ids, ids) {
-		o.ids = ids
-		n.rebuildInterest()
+	if o.serial > 0 && slices.Equal(o.ids, ids) {
+		return
 	}
+	if o.serial == 0 {
+		n.lastOutlet++
+		o.serial = n.lastOutlet
+	}
+	o.ids = ids
+	n.rebuildInterest()
 }
 
 // acknowledge makes the writer acknowledge seq. It replaces an older acknowledgement that has not been sent yet.

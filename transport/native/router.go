@@ -30,9 +30,12 @@ type router struct {
 
 	envelope
 	topic topics.ID // 0 if the subject names no topic
-	msgs  []Msg
-	size  int
-	pacer pacer
+	// durable names the queue groups that get the messages from their backlogs instead.
+	durable []string
+	origin  []byte // of the latest job, which the next usually shares
+	msgs    []Msg
+	size    int
+	pacer   pacer
 
 	reached bool // at least one subscription received a message
 	matches []*subscription
@@ -46,10 +49,13 @@ type servedNode struct {
 }
 
 // address sets the subject of the messages that follow.
-func (r *router) address(name []byte, topic topics.ID) {
-	if topic != r.topic || !bytes.Equal(name, r.subject) {
+func (r *router) address(name []byte, topic topics.ID) { r.addressExcept(nil, name, topic) }
+
+// addressExcept is like address, and leaves out the given durable queue groups.
+func (r *router) addressExcept(durable []string, name []byte, topic topics.ID) {
+	if topic != r.topic || !bytes.Equal(name, r.subject) || !slices.Equal(durable, r.durable) {
 		r.commit()
-		r.subject, r.topic = append(r.subject[:0], name...), topic
+		r.subject, r.topic, r.durable = append(r.subject[:0], name...), topic, durable
 	}
 }
 
@@ -144,6 +150,9 @@ func (r *router) match() bool {
 		})
 	} else if r.from != nil && r.from.NoEcho {
 		r.matches = slices.DeleteFunc(r.matches, r.echoes)
+	}
+	if r.durable != nil {
+		r.matches = slices.DeleteFunc(r.matches, func(s *subscription) bool { return slices.Contains(r.durable, s.group) })
 	}
 	return len(r.matches) > 0
 }
@@ -339,12 +348,25 @@ func (r *router) receive(topic topics.ID, bundle []byte) error {
 	r.envelope, r.topic = e, topic
 	d := Delivery{msgs: msgs}
 	for m := new(Msg); d.Next(m); {
-		r.add(m)
+		if err := r.receiveMessage(m); err != nil {
+			return err
+		}
 	}
 	if d.read != len(msgs) {
 		return errFrame
 	}
 	r.commit()
 	r.envelope = envelope{} // it points into the frame, which may be large
+	return nil
+}
+
+func (r *router) receiveMessage(m *Msg) error {
+	switch r.hops {
+	case hopsEvent:
+		return r.receiveEvent(m)
+	case hopsAnswer:
+		return r.receiveAnswer(m)
+	}
+	r.add(m)
 	return nil
 }

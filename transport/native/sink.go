@@ -20,10 +20,16 @@ var eventRouters = sync.Pool{New: func() any { return new(eventRouter) }}
 
 // Put offers an event to the subscriptions that match its topic; see [delivery.Sink].
 func (n *Native) Put(id topics.ID, name string, ev *delivery.Event, b *delivery.Burst, wait bool) {
+	n.PutExcept(nil, id, name, ev, b, wait)
+}
+
+// PutExcept is like [Native.Put], but leaves out the named durable queue groups.
+func (n *Native) PutExcept(groups []string, id topics.ID, name string, ev *delivery.Event, b *delivery.Burst, wait bool) {
 	if n.subjects.Len() == 0 {
 		return
 	}
 	r := eventRouters.Get().(*eventRouter)
+	r.durable = groups
 	r.subject = subject.Append(r.subject[:0], name)
 	r.route(n, id, ev, b, wait)
 }
@@ -34,6 +40,7 @@ func (r *eventRouter) route(n *Native, id topics.ID, ev *delivery.Event, b *deli
 	if r.match() {
 		r.offer([]Msg{r.message(ev)})
 	}
+	r.durable = nil
 	eventRouters.Put(r)
 }
 

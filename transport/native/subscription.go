@@ -36,6 +36,7 @@ type subscription struct {
 	outlet  *outlet
 	members *members
 	weight  atomic.Int64 // number of queue group members that it represents; at least 1
+	busy    atomic.Int32 // number of its jobs; see worker.go
 	// behind is set while the subscribers on the outlet's node are reported to be behind.
 	behind atomic.Pointer[remotePressure]
 

@@ -97,6 +97,7 @@ func (c *conn) serve() {
 	c.read()
 	c.inputEnded.Store(true)
 	c.finish("", linger)
+	c.client.EndAnswers()
 	<-c.written
 	c.unwatch()
 	c.mu.Lock()

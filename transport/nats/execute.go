@@ -149,7 +149,23 @@ func isJetStreamRequest(subject, reply []byte) bool {
 	return len(reply) > 0 && bytes.HasPrefix(subject, []byte("$JS.API."))
 }
 
+// answer takes a worker's answer to an event of a durable queue group. That needs no role and no grant.
+func (c *conn) answer(op *operation) {
+	c.client.Acknowledge(op.subject, op.msg.Data[op.msg.Header:])
+	c.acknowledge()
+	if len(op.msg.Reply) == 0 {
+		return
+	}
+	if reply, ok := c.checkReply(op.msg.Reply); ok { // as for AckSync
+		c.client.Answer(reply, native.Msg{})
+	}
+}
+
 func (c *conn) publish(op *operation) error {
+	if native.IsAnswer(op.subject) {
+		c.answer(op)
+		return nil
+	}
 	subject, reply, ok := c.checkPublish(op.subject, op.msg.Reply)
 	if !ok {
 		return nil

@@ -21,12 +21,18 @@ func (c *conn) checkPublish(subject, reply []byte) (to, replyTo []byte, ok bool)
 	if len(reply) == 0 {
 		return to, nil, true
 	}
+	replyTo, ok = c.checkReply(reply)
+	return to, replyTo, ok
+}
+
+// checkReply is the part of checkPublish that concerns the reply subject.
+func (c *conn) checkReply(reply []byte) (replyTo []byte, ok bool) {
 	replyTo, err := c.client.ReplySubject(reply)
 	if err != nil {
 		c.deny(err, violation("Publish with Reply of", string(reply)))
-		return nil, nil, false
+		return nil, false
 	}
-	return to, replyTo, true
+	return replyTo, true
 }
 
 // checkDestination is the part of checkPublish that concerns the message's own subject.

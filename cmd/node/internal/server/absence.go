@@ -15,6 +15,9 @@ func (n *Node) absence(ctx context.Context, topic string, to delivery.Recipient)
 	if s == nil {
 		return nil // redeliver reports that, after asking the leader
 	}
+	if s.Group != "" {
+		return nil // its backlog waits for a worker, however long that takes
+	}
 	ping := func(ctx context.Context) *delivery.Failure { return n.sender.Ping(ctx, s.Proxy) }
 	alive := func(ctx context.Context) bool { return isAliveForAnyNode(ctx, n.cluster, s.Proxy) }
 	return judgeAbsence(ctx, ping, alive)

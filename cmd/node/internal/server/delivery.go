@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/cmd/node/internal/server/peercall"
+	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/client"
 	"floe/transport/ice/proto"
@@ -50,9 +51,10 @@ func (n *Node) makeDelivery() error {
 		LinkMessageSizeMax: o.LinkMessageSizeMax, QueueMemory: int(memory),
 	})
 	n.hub = delivery.New(delivery.Config{
-		Node: n.cluster.ID(), Group: n.cluster, Opener: n.sender, Confirm: askVoters(n.cluster), Messages: n.bridge.sendAsMessage,
+		Node: n.cluster.ID(), Group: n.cluster, Opener: openers{n.sender, n}, Confirm: askVoters(n.cluster), Messages: n.bridge.sendAsMessage,
 		Log:      n.log.Named("delivery"),
 		Presence: n.presence, Ping: n.sender.Ping,
+		Workers:   func(topic, group string) int { return n.native.Workers(topic, group) },
 		Record:    func(topic string, at time.Time, e proto.Event) []byte { return RecordingLine(&topic, at, e) },
 		RecordFor: FailedLine,
 		Budget:    n.budget,
@@ -64,6 +66,20 @@ func (n *Node) makeDelivery() error {
 	livenessMethod.Serve(n.cluster, n.liveness)
 	reachMethod.Serve(n.cluster, n.sender.Probe)
 	return nil
+}
+
+// openers is the [delivery.Opener] of a node. It embeds the Ice client, so that the hub finds that client's optional methods.
+type openers struct {
+	*client.Client
+	node *Node
+}
+
+// Subscriber implements [delivery.Opener].
+func (o openers) Subscriber(r *delivery.Receiver, t *topics.Topic, s *topics.Subscription) delivery.Sender {
+	if s.Group != "" {
+		return o.node.native.GroupSender(r, t.Name, s.Group)
+	}
+	return o.Client.Subscriber(r, t, s)
 }
 
 func queueLimits(events, bytes int, policy string) delivery.Limits {

@@ -303,6 +303,7 @@ func (n *Node) makeNative() error {
 		Open:           n.openEvents,
 		OnStall:        onStall,
 		Uptime:         n.cluster.Uptime,
+		AckTimeout:     o.SendTimeout,
 		MessageSizeMax: o.MessageSizeMax,
 		QueueEvents:    o.QueueEvents,
 		QueueBytes:     o.QueueBytes,

@@ -1,0 +1,509 @@
+package native
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/virtual"
+	"floe/topics"
+	"floe/transport/delivery"
+	"floe/transport/ice/proto"
+)
+
+// groupCluster has the durable topic "orders" with the queue group "billing".
+type groupCluster struct {
+	*net
+	nodes []*groupNode
+
+	mu       sync.Mutex
+	received map[string]int // by payload
+	acked    map[string]bool
+	setAside map[string]bool
+}
+
+type groupNode struct {
+	*Native
+	hub    *delivery.Hub
+	stalls stalls
+}
+
+func (n *groupNode) Subscriber(r *delivery.Receiver, t *topics.Topic, s *topics.Subscription) delivery.Sender {
+	return n.GroupSender(r, t.Name, s.Group)
+}
+
+func (*groupNode) Link(*delivery.Receiver, *topics.Topic, *topics.Link) delivery.Sender { return nil }
+
+func startGroupCluster(t *testing.T, nodes int, retry time.Duration) *groupCluster {
+	g := newGroup(t, "orders")
+	g.do(t, fsm.RaiseVersion{Version: fsm.Version10})
+	g.do(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "orders", Durable: true, Keep: time.Second, Retry: retry}})
+	g.do(t, fsm.AddGroup{Topic: "orders", Name: "billing"})
+	c := &groupCluster{net: newNet(t, g), received: map[string]int{}, acked: map[string]bool{}, setAside: map[string]bool{}}
+	for i := range nodes {
+		n := new(groupNode)
+		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30, Sync: time.Second})
+		if err := budget.Open(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(budget.Close)
+		n.hub = delivery.New(delivery.Config{Group: g, Opener: n, Budget: budget, Record: c.record,
+			Ping:    func(context.Context, []byte) *delivery.Failure { panic("a group has no proxy") },
+			Workers: func(topic, group string) int { return n.Workers(topic, group) }})
+		n.Native = c.start(fmt.Sprint("n", i), n.stalls.configure, func(config *Config) { config.Hub = n.hub })
+		n.hub.Tap(n.Native)
+		ctx, cancel := context.WithCancel(context.Background())
+		var running sync.WaitGroup
+		running.Go(func() { n.hub.Run(ctx) })
+		t.Cleanup(func() { cancel(); running.Wait() })
+		n.hub.Resume()
+		c.nodes = append(c.nodes, n)
+	}
+	return c
+}
+
+func (c *groupCluster) record(_ string, _ time.Time, e proto.Event) []byte {
+	payload, _ := Data(e.Encaps)
+	c.with(func() { c.setAside[string(payload)] = true })
+	return []byte("{}\n")
+}
+
+func (c *groupCluster) with(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+}
+
+// publish returns once the events are acknowledged. Their payloads are prefix0, prefix1 and so on.
+func (c *groupCluster) publish(node int, prefix string, events int) {
+	c.t.Helper()
+	publisher := connect(c.t, c.nodes[node].Native)
+	for _, payload := range numbers(events, prefix+"%d") {
+		publisher.Publish([]byte("orders"), &Msg{Data: []byte(payload)})
+		if _, err := publisher.Burst().Accepted(true); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	publisher.Commit()
+	if err := publisher.Burst().Confirm(c.t.Context()); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// want checks the number of events that were acknowledged, that were set aside, and that arrived again.
+func (c *groupCluster) want(acked, setAside, repeats int) {
+	c.t.Helper()
+	virtual.Wait()
+	c.with(func() {
+		if len(c.acked) != acked || len(c.setAside) != setAside || c.repeats() != repeats {
+			c.t.Errorf("%d acknowledged, %d set aside, %d repeats; want %d, %d, %d",
+				len(c.acked), len(c.setAside), c.repeats(), acked, setAside, repeats)
+		}
+	})
+}
+
+func (c *groupCluster) repeats() (n int) {
+	for _, times := range c.received {
+		n += times - 1
+	}
+	return n
+}
+
+func (c *groupCluster) findings(node int) string { return fmt.Sprint(c.nodes[node].hub.Findings()) }
+
+// handler returns a worker's answer to an event, or "" for none. progress sends +WPI.
+type handler func(ctx context.Context, payload string, progress func()) string
+
+func acksAfter(d time.Duration) handler {
+	return func(ctx context.Context, _ string, _ func()) string {
+		select {
+		case <-time.After(d):
+			return "+ACK"
+		case <-ctx.Done():
+			return ""
+		}
+	}
+}
+
+func answers(text string) handler {
+	return func(context.Context, string, func()) string { return text }
+}
+
+var frozen = acksAfter(1000 * time.Hour)
+
+type testWorker struct {
+	handled int
+	kill    func()
+}
+
+// work starts a worker that handles one event at a time, like a subscription of nats.go.
+func (c *groupCluster) work(node int, pattern string, handle handler) *testWorker {
+	client, w := connect(c.t, c.nodes[node].Native, pattern+" billing"), new(testWorker)
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	w.kill = func() { cancel(); running.Wait(); client.Close(); client.EndAnswers() }
+	c.t.Cleanup(w.kill)
+	type message struct{ reply, payload string }
+	buffer := make(chan message, 100_000)
+	running.Go(func() {
+		for ctx.Err() == nil {
+			taken := client.Take(nil, math.MaxUint64)
+			for _, d := range taken {
+				for m := new(Msg); d.Next(m); {
+					if !strings.Contains(string(m.Data[:m.Header]), "floe.id: ") {
+						c.t.Errorf("no id in %q", m.Data)
+					}
+					c.with(func() { c.received[string(m.Data[m.Header:])]++ })
+					buffer <- message{string(m.Reply), string(m.Data[m.Header:])}
+				}
+			}
+			if len(taken) == 0 {
+				select {
+				case <-client.wake:
+				case <-ctx.Done():
+				}
+			}
+		}
+	})
+	running.Go(func() {
+		for ctx.Err() == nil {
+			select {
+			case m := <-buffer:
+				send := func(text string) { client.Acknowledge([]byte(m.reply), []byte(text)); client.Flush() }
+				answer := handle(ctx, m.payload, func() { send("+WPI") })
+				if answer == "+ACK" {
+					c.with(func() { c.acked[m.payload] = true; w.handled++ })
+				}
+				if answer != "" {
+					send(answer)
+				}
+			case <-ctx.Done():
+			}
+		}
+	})
+	return w
+}
+
+// onEitherNode runs a test with its worker at the node that has the backlog, n0, and at another.
+func onEitherNode(t *testing.T, retry time.Duration, test func(t *testing.T, c *groupCluster, at int)) {
+	for at, name := range []string{"same node", "other node"} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) { test(t, startGroupCluster(t, 2, retry), at) })
+		})
+	}
+}
+
+func TestGroupWithoutWorkersKeepsItsEventsBeyondKeep(t *testing.T) {
+	onEitherNode(t, time.Second, func(t *testing.T, c *groupCluster, at int) {
+		c.publish(0, "e", 200)
+		time.Sleep(10 * time.Minute)
+		if got := c.findings(0); !strings.Contains(got, `queue group "billing" of topic "orders" has no worker`) {
+			t.Errorf("findings: %s", got)
+		}
+		c.work(at, "*", acksAfter(0))
+		time.Sleep(11 * time.Second)
+		c.want(200, 0, 0)
+		if got := c.findings(0); got != "[]" || c.nodes[0].Workers("orders", "billing") != 1 {
+			t.Errorf("findings: %s", got)
+		}
+	})
+}
+
+func TestWaitingInAWorkersBufferCostsNoTime(t *testing.T) {
+	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+		c.work(at, "orders", acksAfter(50*time.Second))
+		c.publish(0, "e", 100)
+		time.Sleep(101 * 50 * time.Second)
+		c.want(100, 0, 0)
+	})
+}
+
+func TestInProgressExtendsAnEventAndThoseBehindIt(t *testing.T) {
+	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+		c.work(at, "orders", func(_ context.Context, _ string, progress func()) string {
+			for range 10 {
+				time.Sleep(20 * time.Second)
+				progress()
+			}
+			return "+ACK"
+		})
+		c.publish(0, "e", 3)
+		time.Sleep(150 * time.Second)
+		if got := c.findings(0); got != "[]" {
+			t.Errorf("findings: %s", got)
+		}
+		time.Sleep(10 * time.Minute)
+		c.want(3, 0, 0)
+	})
+}
+
+func TestSlowOrFrozenWorkerDoesNotStarveAFastOne(t *testing.T) {
+	for name, other := range map[string]handler{"slow": acksAfter(time.Second), "frozen": frozen} {
+		t.Run(name, func(t *testing.T) {
+			onEitherNode(t, 5*time.Second, func(t *testing.T, c *groupCluster, at int) {
+				c.work(at, "orders", other)
+				fast := c.work(0, "orders", acksAfter(time.Millisecond))
+				c.publish(0, "warm", 1)
+				time.Sleep(time.Second)
+				c.publish(0, "e", 1999)
+				time.Sleep(5 * time.Second)
+				c.with(func() {
+					if fast.handled < 2000-groupWindow*2/3 {
+						t.Errorf("the fast worker has handled %d events", fast.handled)
+					}
+				})
+				time.Sleep(3 * time.Minute) // the frozen worker's events go to the other one
+				c.with(func() {
+					if len(c.acked) != 2000 || c.repeats() > groupWindow || name == "slow" && c.repeats() > 0 {
+						t.Errorf("%d acknowledged, %d repeats", len(c.acked), c.repeats())
+					}
+				})
+			})
+		})
+	}
+}
+
+func TestEventsOfALostWorkerAreRepeatedAtOnce(t *testing.T) {
+	onEitherNode(t, 5*time.Second, func(t *testing.T, c *groupCluster, at int) {
+		w := c.work(at, "orders", frozen)
+		c.publish(0, "e", 100)
+		time.Sleep(time.Second)
+		c.work(0, "orders", acksAfter(0))
+		w.kill()
+		time.Sleep(time.Second)
+		c.want(100, 0, min(100, groupWindow))
+	})
+}
+
+func TestEventsBehindABrokenStreamAreRepeatedAtOnce(t *testing.T) {
+	for i, direction := range []string{"events", "answers"} {
+		t.Run(direction, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				c := startGroupCluster(t, 2, 0)
+				c.work(1, "orders", frozen)
+				c.publish(0, "e", 10)
+				time.Sleep(time.Second)
+				c.work(0, "orders", acksAfter(0))
+				c.nodes[0].stalls.streams[i].Abort()
+				time.Sleep(90 * time.Millisecond)
+				c.want(10, 0, 10)
+				time.Sleep(time.Minute)
+				if losses := c.nodes[1].Losses(); losses != nil {
+					t.Errorf("a node with only workers reports %q", losses)
+				}
+			})
+		})
+	}
+}
+
+func TestStalledNodeGetsEventsOnlyWithoutAnotherWorker(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := startGroupCluster(t, 2, 0)
+		far, near := c.work(1, "orders", acksAfter(time.Millisecond)), c.work(0, "orders", acksAfter(time.Millisecond))
+		c.nodes[0].stalls.set(true)
+		c.publish(0, "a", 100)
+		time.Sleep(time.Second)
+		c.publish(0, "b", 100)
+		time.Sleep(time.Second)
+		near.kill()
+		c.publish(0, "c", 10)
+		time.Sleep(time.Second)
+		c.want(210, 0, 0)
+		if far.handled != 10 {
+			t.Errorf("the stalled node got %d events, want the last 10", far.handled)
+		}
+	})
+}
+
+func TestRefusedEventIsSetAsideOrRepeatedButNeverDropped(t *testing.T) {
+	for name, test := range map[string]struct {
+		answer   string
+		retry    time.Duration
+		setAside int
+		repeats  bool
+		finding  string
+	}{
+		"Term":               {answer: "+TERM reason", setAside: 3, finding: "set aside"},
+		"Nak with --retry":   {answer: `-NAK {"delay": 1}`, retry: time.Second, setAside: 3, repeats: true, finding: "set aside"},
+		"Nak":                {answer: "-NAK", repeats: true, finding: "has called Nak"},
+		"no answer":          {repeats: true, finding: "does the worker call Ack?"},
+		"any other response": {answer: "thanks"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onEitherNode(t, test.retry, func(t *testing.T, c *groupCluster, at int) {
+				w := c.work(at, "orders", answers(test.answer))
+				c.publish(0, "e", 3)
+				time.Sleep(3 * time.Minute)
+				if got := c.findings(0); !strings.Contains(got, test.finding) || test.finding == "" && got != "[]" {
+					t.Errorf("findings: %s", got)
+				}
+				w.kill()
+				c.work(at, "orders", acksAfter(0))
+				time.Sleep(11 * time.Second)
+				c.with(func() {
+					kept := 0
+					if test.repeats {
+						kept = 3 - test.setAside
+					}
+					if len(c.acked) != kept || len(c.setAside) != test.setAside || c.repeats() > 0 != test.repeats {
+						t.Errorf("%d acknowledged later, %d set aside, %d repeats", len(c.acked), len(c.setAside), c.repeats())
+					}
+				})
+			})
+		})
+	}
+}
+
+func TestSilentWorkerIsToldApartFromNone(t *testing.T) {
+	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+		c.work(at, "orders", answers(""))
+		c.publish(0, "e", 1)
+		for _, wait := range []time.Duration{40 * time.Second, 30 * time.Second} { // before and after its first timeout
+			time.Sleep(wait)
+			if got := c.findings(0); !strings.Contains(got, "has workers that do not acknowledge") {
+				t.Errorf("findings: %s", got)
+			}
+		}
+	})
+}
+
+func TestGroupGetsOneCopyByEveryPathAndOtherSubscribersGetTheirs(t *testing.T) {
+	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+		c.group.do(t, fsm.CreateTopic{Name: "source"})
+		c.group.do(t, fsm.Link{From: "source", To: "orders"})
+		c.work(at, "orders", acksAfter(0))
+		all, undeclared := connect(t, c.nodes[at].Native, ">"), connect(t, c.nodes[at].Native, "orders other")
+		publisher := connect(t, c.nodes[0].Native)
+		publisher.send("orders", "nats")
+		publisher.send("source", "nats over a link")
+		publish(t, c.nodes[0].Native, "orders", Message{Data: []byte("http")})
+		publish(t, c.nodes[0].Native, "source", Message{Data: []byte("http over a link")})
+		ev, _ := c.nodes[0].newEvent(Message{Data: []byte("from another cluster")})
+		c.nodes[0].hub.Topic("orders").Deliver(ev, nil)
+		time.Sleep(time.Second)
+		c.want(5, 0, 0)
+		if got, other := all.count(), undeclared.count(); got != 7 || other != 5 {
+			t.Errorf("the wildcard got %d messages, and the undeclared group %d; want 7 and 5", got, other)
+		}
+	})
+}
+
+func TestRequestReachesAGroupWithoutWorkers(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		publisher := connect(t, startGroupCluster(t, 1, 0).nodes[0].Native)
+		if !publisher.Publish([]byte("orders"), &Msg{Reply: []byte("_INBOX.a")}) || publisher.Publish([]byte("other"), &Msg{Reply: []byte("_INBOX.a")}) {
+			t.Error("want no responders only for the other subject")
+		}
+		publisher.Flush()
+	})
+}
+
+func TestWindowLimitsTheBytesInFlight(t *testing.T) {
+	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+		c.work(at, "orders", frozen)
+		c.publish(0, strings.Repeat("x", 900<<10), 14)
+		time.Sleep(time.Second)
+		c.with(func() {
+			if got := len(c.received); got < 9 || got > 10 {
+				t.Errorf("%d large events are in flight", got)
+			}
+		})
+	})
+}
+
+func TestHandOverRecallsTheEventsInFlight(t *testing.T) {
+	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+		w := c.work(at, "orders", frozen)
+		c.publish(0, "e", 2*groupWindow)
+		time.Sleep(time.Second)
+		c.nodes[0].attempts.mu.Lock()
+		var sender *groupSender
+		for _, a := range c.nodes[0].attempts.byToken {
+			sender = a.sender
+		}
+		c.nodes[0].attempts.mu.Unlock()
+		c.nodes[0].hub.Hold(map[uint64]bool{c.group.View().Graph.Topic("orders").Subscriptions[0].Serial: true})
+		sender.Recall()
+		w.kill()
+		c.work(at, "orders", acksAfter(0))
+		time.Sleep(time.Second)
+		if waiting := sender.receiver.Waiting(); waiting != 2*groupWindow {
+			t.Errorf("%d events wait", waiting)
+		}
+		c.nodes[0].hub.Hold(nil)
+		time.Sleep(11 * time.Second)
+		c.want(2*groupWindow, 0, groupWindow)
+	})
+}
+
+// Each acknowledged publish is acknowledged by a worker or set aside, and nothing is repeated without a fault.
+func TestDrawnWorkersGetEveryEvent(t *testing.T) {
+	kinds := []struct {
+		name   string
+		faulty bool
+		handle handler
+	}{
+		{"fast", false, acksAfter(time.Millisecond)},
+		{"slow", false, acksAfter(3 * time.Second)},
+		{"dead", true, acksAfter(100 * time.Millisecond)},
+		{"frozen", true, frozen},
+		{"refusing", true, func(_ context.Context, payload string, _ func()) string {
+			if answer, refuses := map[byte]string{'3': "-NAK", '7': "+TERM"}[payload[len(payload)-1]]; refuses {
+				return answer
+			}
+			return "+ACK"
+		}},
+	}
+	for seed := range uint64(30) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				random := rand.New(rand.NewPCG(seed, 0))
+				c := startGroupCluster(t, 3, time.Duration(random.IntN(2))*5*time.Second)
+				var drawn []string
+				var faulty []*testWorker
+				published := 0
+				for step := range 6 {
+					kind, at := kinds[random.IntN(2+3*min(1, int(seed%3)))], random.IntN(3)
+					w := c.work(at, []string{"orders", "*", ">"}[random.IntN(3)], kind.handle)
+					drawn = append(drawn, fmt.Sprint(kind.name, "@", at))
+					if kind.faulty {
+						faulty = append(faulty, w)
+					}
+					events := 1 + random.IntN(150)
+					c.publish(random.IntN(3), fmt.Sprint(step, "-"), events)
+					published += events
+					time.Sleep(time.Duration(random.IntN(40_000)) * time.Millisecond)
+					if kind.name == "dead" {
+						w.kill()
+					}
+				}
+				for _, w := range faulty {
+					w.kill()
+				}
+				c.work(random.IntN(3), "orders", acksAfter(0))
+				time.Sleep(20 * time.Minute)
+				c.with(func() {
+					for payload := range c.received {
+						if !c.acked[payload] && !c.setAside[payload] {
+							t.Errorf("%v: event %s was neither acknowledged nor set aside", drawn, payload)
+						}
+					}
+					if len(c.received) != published || faulty == nil && c.repeats()+len(c.setAside) > 0 {
+						t.Errorf("%v: %d of %d events arrived, with %d repeats; %d set aside", drawn, len(c.received), published, c.repeats(), len(c.setAside))
+					}
+				})
+				for i, n := range c.nodes {
+					if queued, _ := n.hub.Backlog(); queued != 0 || len(n.attempts.byToken) != 0 {
+						t.Errorf("%v: node %d still has %d events and %d attempts", drawn, i, queued, len(n.attempts.byToken))
+					}
+				}
+			})
+		})
+	}
+}

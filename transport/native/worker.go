@@ -1,0 +1,242 @@
+package native
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"floe/topics/subject"
+	"floe/transport/delivery"
+)
+
+// A worker is a client's subscription in a durable queue group. This file has what its node does, and group_sender.go what
+// the node with the backlog does.
+
+// overdueFor is how many timeouts an unanswered event counts as a worker's load. Otherwise a frozen worker would look idle
+// after the first, and get the repeated event.
+const overdueFor = 5
+
+// job is an event that a worker has not answered.
+type job struct {
+	token  token
+	origin []byte
+	worker *subscription
+	since  int64 // when its time last started; see Budget.Now
+}
+
+// jobs lists a client's jobs, oldest first. It is safe for concurrent use.
+type jobs struct {
+	mu        sync.Mutex
+	list      []job
+	restarted int64       // when the times of waiting jobs were last started again
+	timer     *time.Timer // forgets overdue jobs; nil if it is not running
+	ended     bool
+}
+
+// addJob reports false if the client can answer no more.
+func (c *Client) addJob(j job) bool {
+	c.jobs.mu.Lock()
+	defer c.jobs.mu.Unlock()
+	if c.jobs.ended {
+		return false
+	}
+	j.worker.busy.Add(1)
+	c.jobs.list = append(c.jobs.list, j)
+	if c.jobs.timer == nil {
+		c.jobs.timer = time.AfterFunc(c.native.config.AckTimeout, c.forgetOverdue)
+	}
+	return true
+}
+
+func (c *Client) forgetOverdue() {
+	c.jobs.mu.Lock()
+	defer c.jobs.mu.Unlock()
+	timeout := c.native.config.AckTimeout
+	limit := c.native.budget.Now() - int64(overdueFor*timeout)
+	c.jobs.list = slices.DeleteFunc(c.jobs.list, func(j job) bool {
+		if j.since <= limit {
+			j.worker.busy.Add(-1)
+		}
+		return j.since <= limit
+	})
+	if len(c.jobs.list) == 0 {
+		c.jobs.list, c.jobs.timer = nil, nil
+		return
+	}
+	c.jobs.timer.Reset(timeout)
+}
+
+// find returns the index of a job, or -1. j.mu must be held.
+func (j *jobs) find(t token) int {
+	for i := range j.list {
+		if j.list[i].token == t {
+			return i
+		}
+	}
+	return -1
+}
+
+// remove takes constant time for the oldest job. j.mu must be held.
+func (j *jobs) remove(i int) {
+	j.list[i].worker.busy.Add(-1)
+	copy(j.list[1:], j.list[:i])
+	j.list[0] = job{}
+	j.list = j.list[1:]
+}
+
+// cancel removes a job that the client has not received.
+func (j *jobs) cancel(t token) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if i := j.find(t); i >= 0 {
+		j.remove(i)
+	}
+}
+
+// noteAnswer records a verdict, and returns the later jobs whose time starts again. They have only waited in the client's
+// buffer. That happens at most once per interval.
+func (j *jobs) noteAnswer(t token, v verdict, now int64, interval time.Duration) (restarted []job) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	i := j.find(t)
+	if i < 0 {
+		return nil
+	}
+	j.list[i].since = now
+	if later := j.list[i+1:]; len(later) > 0 && now-j.restarted >= int64(interval) {
+		j.restarted = now
+		for k := range later {
+			later[k].since = now
+		}
+		restarted = slices.Clone(later)
+	}
+	if v != verdictWorking {
+		j.remove(i)
+	}
+	return restarted
+}
+
+// Acknowledge takes a client's message to a subject for which [IsAnswer] is true. The event may have gone to another client.
+// Only the connection's reader may call it.
+func (c *Client) Acknowledge(name, payload []byte) {
+	t, origin, ok := parseAnswerSubject(name)
+	if !ok {
+		return
+	}
+	c.Commit() // what the worker has published for the event comes first
+	n, v := c.native, verdictOf(payload)
+	restarted := c.jobs.noteAnswer(t, v, n.budget.Now(), min(time.Second, n.config.AckTimeout/10))
+	n.answer(origin, t, v, c.router.burst)
+	for _, j := range restarted {
+		n.answer(j.origin, j.token, verdictWorking, c.router.burst)
+	}
+}
+
+// EndAnswers fails the events of durable queue groups that the client has not answered. Call it once its connection has
+// no more input, which may be after [Client.Close].
+func (c *Client) EndAnswers() {
+	c.jobs.mu.Lock()
+	list := c.jobs.list
+	c.jobs.list, c.jobs.ended = nil, true
+	if c.jobs.timer != nil {
+		c.jobs.timer.Stop()
+	}
+	c.jobs.mu.Unlock()
+	for _, j := range list {
+		c.native.answer(j.origin, j.token, verdictGone, nil)
+	}
+}
+
+// worker returns the subscription that a route leads to.
+func (s *subscription) worker() *subscription {
+	if s.parent != nil {
+		return s.parent
+	}
+	return s
+}
+
+// leastBusy returns the route to the local member of a group that has the fewest jobs, or nil. It chooses among equals at
+// random, and leaves out those that have refused.
+func leastBusy(matches []*subscription, group []byte, refused []*subscription) (best *subscription) {
+	var least, equals int32
+	for _, entry := range matches {
+		if entry.members == nil || entry.group != string(group) {
+			continue
+		}
+		entry.members.mu.RLock()
+		for _, s := range entry.members.list {
+			busy := s.worker().busy.Load()
+			if best != nil && busy > least || slices.Contains(refused, s) {
+				continue
+			}
+			if best == nil || busy < least {
+				least, equals = busy, 0
+			}
+			equals++
+			if rand.Int32N(equals) == 0 {
+				best = s
+			}
+		}
+		entry.members.mu.RUnlock()
+	}
+	return best
+}
+
+// giveWorker gives m to the least busy local member of r.group among r.matches, or else fails its attempt. bundle encodes m.
+func (r *router) giveWorker(m *Msg, bundle *delivery.Event) error {
+	t, origin, ok := parseAnswerSubject(m.Reply)
+	if !ok {
+		return errFrame
+	}
+	if !bytes.Equal(origin, r.origin) {
+		r.origin = bytes.Clone(origin)
+	}
+	now := r.native.budget.Now()
+	var refused []*subscription
+	for s := leastBusy(r.matches, r.group, nil); s != nil; s = leastBusy(r.matches, r.group, refused) {
+		if s.client.addJob(job{t, r.origin, s.worker(), now}) {
+			if s.client.put(s, r, []Msg{*m}, bundle, now) > 0 {
+				return nil
+			}
+			s.client.jobs.cancel(t)
+		}
+		refused = append(refused, s)
+	}
+	r.native.answer(origin, t, verdictGone, nil)
+	return nil
+}
+
+// receiveEvent handles one message of a bundle with hopsEvent.
+func (r *router) receiveEvent(m *Msg) error {
+	r.matches = r.native.subjects.Match(r.matches[:0], r.subject)
+	defer clear(r.matches)
+	bundle := envelope{subject: r.subject}.bundle([]Msg{*m})
+	defer r.release(bundle)
+	return r.giveWorker(m, bundle)
+}
+
+// Workers counts the members of a queue group that subscribe to a topic, on all nodes that this one hears from.
+func (n *Native) Workers(topic, group string) (count int) {
+	for _, s := range n.subjects.Match(nil, subject.Append(nil, topic)) {
+		if s.group == group && !s.isStalled() {
+			count += int(s.weight.Load())
+		}
+	}
+	return count
+}
+
+// mayMissEvents reports whether this node has a subscriber that is not just a worker. n.mu must be held.
+func (n *Native) mayMissEvents() bool {
+	g := n.config.Group.View().Graph
+	for c := range n.clients {
+		for _, s := range c.subs {
+			topic, literal := subject.TopicName([]byte(s.Pattern))
+			if !literal || !g.HasGroup(topic, s.group) {
+				return true
+			}
+		}
+	}
+	return len(n.local) > 0
+}
