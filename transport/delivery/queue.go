@@ -36,7 +36,7 @@ type Queue struct {
 	// overrun is set when events were dropped under the policy RemoveSubscriber.
 	overrun bool
 	durable bool
-	// inOrder is set for a link. It reports on its oldest events, returns its newest, and has copied those that it sent.
+	// inOrder is set for a link. It reports on its oldest events and returns its newest. It keeps those that it may still read.
 	inOrder bool
 	maxAge  time.Duration
 

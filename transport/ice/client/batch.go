@@ -1,6 +1,7 @@
 package client
 
 import (
+	"encoding/binary"
 	"net"
 	"slices"
 	"sync"
@@ -107,6 +108,49 @@ func (b *batch) request(id int32, target []byte, ev *delivery.Event) {
 // requestSize is the size of the message that request appends.
 func requestSize(target []byte, ev *delivery.Event) int {
 	return proto.HeaderSize + 4 + len(target) + len(ev.Tail)
+}
+
+// forwardRequest appends a call of TopicLink.forward with the events in b.forward.
+func (b *batch) forwardRequest(id int32, target []byte, context proto.Context) {
+	n := len(b.buf)
+	vectored := b.conn.address.kind == proto.EndpointTCP // the others would copy the batch to flatten it
+	if vectored && slices.ContainsFunc(b.forward, hasLargeParameters) {
+		b.size += b.appendForwardInPlace(id, target, context)
+	} else {
+		b.buf = proto.AppendForward(b.buf, id, target, context, b.forward)
+	}
+	b.addGrowth(n)
+	b.entries = append(b.entries, entry{id: id, end: b.size})
+}
+
+// hasLargeParameters reports whether an event's parameters are written in place. An invalid mode has to be replaced,
+// which [proto.AppendEvent] does.
+func hasLargeParameters(e proto.Event) bool {
+	return len(e.Encaps) >= largeTail && e.Mode <= proto.ModeIdempotent
+}
+
+// appendForwardInPlace is like [proto.AppendForward], but does not copy large parameters. It returns their total size.
+func (b *batch) appendForwardInPlace(id int32, target []byte, context proto.Context) (notCopied int) {
+	start := len(b.buf)
+	buf := proto.AppendRequestPrefix(b.buf, id, target, 0)
+	buf = proto.AppendTail(buf, "forward", proto.ModeNormal, context, nil)
+	buf, encaps := proto.BeginEncapsulation(buf, proto.Encoding11)
+	buf = proto.AppendSize(buf, len(b.forward))
+	for i := range b.forward {
+		e := &b.forward[i]
+		if !hasLargeParameters(*e) {
+			buf = proto.AppendEvent(buf, e)
+			continue
+		}
+		buf = append(proto.AppendString(buf, e.Operation), e.Mode)
+		buf = proto.AppendSize(buf, len(e.Encaps))
+		b.segments = append(b.segments, segment{to: len(buf)}, segment{tail: e.Encaps})
+		notCopied += len(e.Encaps)
+		buf = proto.AppendContext(buf, e.Context)
+	}
+	binary.LittleEndian.PutUint32(buf[encaps:], uint32(len(buf)-encaps+notCopied))
+	b.buf = proto.PatchSize(buf, start, notCopied)
+	return notCopied
 }
 
 // assign records that the entries from index n on belong to s.

@@ -137,6 +137,8 @@ func (f *farNode) serve(nc net.Conn) {
 	forth := carry(func(m delayed) { back <- delayed{time.Now().Add(f.trip / 2), f.execute(m.data), m.size} })
 	nc.Write(proto.AppendValidate(nil))
 	for r, free := bufio.NewReader(nc), time.Now(); ; {
+		r.Peek(1)
+		began := time.Now() // a message that takes several writes enters the line with the first
 		message, h, err := readFullMessage(r)
 		if err != nil || h.Type == proto.MessageCloseConnection || h.Size > f.MessageSizeMax("") {
 			return
@@ -147,7 +149,7 @@ func (f *farNode) serve(nc net.Conn) {
 		f.with(func() {
 			f.bytes, f.messages = f.bytes+h.Size, f.messages+1
 			f.peakBytes, f.peak, f.largest = max(f.peakBytes, f.bytes), max(f.peak, f.messages), max(f.largest, h.Size)
-			free = time.Now().Add(max(0, time.Until(free)) + time.Duration(h.Size)*time.Second/time.Duration(f.rate))
+			free = began.Add(max(0, free.Sub(began)) + time.Duration(h.Size)*time.Second/time.Duration(f.rate))
 			f.free = free
 			forth <- delayed{free.Add(f.trip / 2), message, h.Size}
 		})

@@ -37,6 +37,8 @@ type link struct {
 	busy     bool // whether the last request left more than another in the queue
 	// probation is how many requests a target that was full must accept before it gets maxRequests at a time again.
 	probation int
+	// inBatches counts the messages whose write has not ended. They may refer to the memory of their events.
+	inBatches int
 
 	offered     bool  // whether the last successful reply had an offer
 	pipelined   *conn // the connection of that reply, until a request fails

@@ -33,13 +33,18 @@ func (a *attempt) reply(r proto.Reply, b *delivery.Burst) {
 	}
 }
 
-func (s *link) written([]entry) {
+func (s *link) written(entries []entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wrote = true
+	s.inBatches -= len(entries)
 }
 
-func (s *link) unwritten([]entry) {}
+func (s *link) unwritten(entries []entry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.inBatches -= len(entries)
+}
 
 // handleReply handles the reply to the oldest request. After a refusal, the receiver also refuses the requests that were
 // sent behind it, so those are sent again and their replies are ignored.
@@ -90,6 +95,9 @@ func (s *link) learnFrom(a *attempt, offered int) {
 
 // popRequest removes the oldest request, and returns the number of its events.
 func (s *link) popRequest() int {
+	if s.inBatches >= s.sent { // the reply has overtaken the end of the write
+		s.requests[0].keepEvents()
+	}
 	events := s.requests[0].events
 	clear(events)
 	s.spare = events[:0]
@@ -135,6 +143,7 @@ func (s *link) rewind() {
 	s.requests = slices.DeleteFunc(s.requests, func(r request) bool { return len(r.events) == 0 })
 	for i := range s.requests {
 		s.requests[i].attempt = nil
+		s.requests[i].keepEvents() // another connection may deliver them while this one still writes
 	}
 	s.sent = 0
 	s.pipelined = nil

@@ -45,6 +45,13 @@ type request struct {
 	leads bool
 }
 
+// keepEvents prevents the reuse of the events' memory, which a write may still read.
+func (r *request) keepEvents() {
+	for _, ev := range r.events {
+		ev.Keep()
+	}
+}
+
 func (s *link) fill(b *batch) (more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -260,10 +267,8 @@ func (s *link) send(b *batch, r *request, limit int, repeated bool) {
 	}
 	s.sent++
 	s.last = b.conn.address
-	id, n := b.conn.addPending(r.attempt), len(b.buf)
-	b.buf = proto.AppendForward(b.buf, id, s.target, context, b.forward)
-	b.addGrowth(n)
-	b.entries = append(b.entries, entry{id: id, end: b.size})
+	s.inBatches++
+	b.forwardRequest(b.conn.addPending(r.attempt), s.target, context)
 }
 
 // context returns the request context, by which another floe cluster detects duplicates and gaps. It is valid until the
