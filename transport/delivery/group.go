@@ -59,3 +59,13 @@ func (r *Receiver) SetAside(ev *Event, cause error) {
 		r.settle()
 	}
 }
+
+// RetryNow ends the receiver's backoff, if it is in one.
+func (r *Receiver) RetryNow() {
+	r.mu.Lock()
+	due := r.failures.state == waiting && r.timer.Stop()
+	r.mu.Unlock()
+	if due {
+		r.resume()
+	}
+}

@@ -40,6 +40,7 @@ type attempt struct {
 type groupSender struct {
 	native   *Native
 	receiver *delivery.Receiver
+	group    string
 	due      atomic.Bool // a burst is going to call Flush
 
 	// Used only by the goroutine that has set running.
@@ -68,7 +69,7 @@ type site struct {
 
 // GroupSender returns the sender for a durable queue group of a topic. The cluster must be at [fsm.Version10] or later.
 func (n *Native) GroupSender(r *delivery.Receiver, topic, group string) delivery.Sender {
-	s := &groupSender{native: n, receiver: r}
+	s := &groupSender{native: n, receiver: r, group: group}
 	s.router = router{native: n, burst: new(delivery.Burst)}
 	s.router.envelope = envelope{subject.Append(nil, topic), []byte(group), hopsEvent}
 	return s
@@ -121,6 +122,7 @@ func (s *groupSender) send() {
 	if len(s.sites) == 0 {
 		if !s.receiver.Rest() {
 			s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: delivery.ErrNoWorker})
+			s.native.workerless.add(s)
 		}
 		return
 	}
@@ -146,7 +148,7 @@ func (s *groupSender) room() (events, bytes int) {
 func (s *groupSender) findSites() {
 	s.sites = s.sites[:0]
 	for _, member := range s.router.matches {
-		if member.group != string(s.router.group) {
+		if member.group != s.group {
 			continue
 		}
 		if i := s.siteOf(member.outlet); i >= 0 {
@@ -365,4 +367,5 @@ func (s *groupSender) Close() {
 	}
 	s.mu.Unlock()
 	s.forgetAll()
+	s.native.workerless.remove(s)
 }

@@ -207,7 +207,7 @@ func TestGroupWithoutWorkersKeepsItsEventsBeyondKeep(t *testing.T) {
 			t.Errorf("findings: %s", got)
 		}
 		c.work(at, "*", acksAfter(0))
-		time.Sleep(11 * time.Second)
+		time.Sleep(10 * time.Millisecond)
 		c.want(200, 0, 0)
 		if got := c.findings(0); got != "[]" || c.nodes[0].Workers("orders", "billing") != 1 {
 			t.Errorf("findings: %s", got)

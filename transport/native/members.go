@@ -37,6 +37,7 @@ func (n *Native) index(s *subscription) {
 	p := pattern{s.Pattern, s.group}
 	entry := n.groups[p]
 	if entry == nil {
+		defer n.workerless.retry(s.group)
 		entry = newSubscription(p)
 		entry.members, n.groups[p] = new(members), entry
 		defer n.subjects.Add(&entry.Entry)

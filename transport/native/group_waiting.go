@@ -1,0 +1,53 @@
+package native
+
+import "sync"
+
+// workerless holds the senders that have found no worker, so that a new one need not wait for the end of their backoff.
+// It is safe for concurrent use, and its lock comes after all others.
+type workerless struct {
+	mu      sync.Mutex
+	byGroup map[string]map[*groupSender]struct{}
+}
+
+func (w *workerless) add(s *groupSender) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byGroup == nil {
+		w.byGroup = map[string]map[*groupSender]struct{}{}
+	}
+	if w.byGroup[s.group] == nil {
+		w.byGroup[s.group] = map[*groupSender]struct{}{}
+	}
+	w.byGroup[s.group][s] = struct{}{}
+}
+
+func (w *workerless) remove(s *groupSender) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.byGroup[s.group], s)
+	if len(w.byGroup[s.group]) == 0 {
+		delete(w.byGroup, s.group)
+	}
+}
+
+// retry makes the senders for the groups of that name look for a worker again.
+func (w *workerless) retry(group string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.retryLocked(group)
+}
+
+func (w *workerless) retryAll() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for group := range w.byGroup {
+		w.retryLocked(group)
+	}
+}
+
+func (w *workerless) retryLocked(group string) {
+	for s := range w.byGroup[group] {
+		go s.receiver.RetryNow() // the caller may hold Native.mu
+	}
+	delete(w.byGroup, group)
+}
