@@ -32,7 +32,9 @@ const (
 	Ice  Kind = "ice"
 	// IceSubscriber is a subscription in the replicated state. Every node calls it, and has a queue for it.
 	IceSubscriber Kind = "ice-subscriber"
-	RMR           Kind = "rmr"
+	// Group is a durable queue group. Like an IceSubscriber, it has a queue on every node.
+	Group Kind = "group"
+	RMR   Kind = "rmr"
 	// RMREndpoint is a destination that this node dials to relay messages.
 	RMREndpoint Kind = "rmr-endpoint"
 	// RMRControl is a connection on which an RMR application receives route tables.

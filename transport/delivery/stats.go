@@ -45,7 +45,7 @@ type ReceiverStats struct {
 	QueuedBytes int
 	// SpooledBytes is the part of QueuedBytes that is in the spool.
 	SpooledBytes int
-	// Oldest is the age of the oldest waiting event.
+	// Oldest is the age of the oldest waiting event. For a durable queue group, events in flight count too.
 	Oldest time.Duration
 	// State is "idle", "active", "retrying" or "removing".
 	State string
@@ -114,6 +114,11 @@ func (r *Receiver) stats(now int64) ReceiverStats {
 	}
 	if at, found := r.queue.Oldest(); found {
 		s.Oldest = time.Duration(max(0, now-at))
+	}
+	if r.group != "" && r.queue.sent != nil { // a worker may hold an event for long
+		for _, sent := range r.queue.sent.entries() {
+			s.Oldest = max(s.Oldest, time.Duration(now-sent.At))
+		}
 	}
 	if r.failures.last.failure.Err != nil {
 		s.LastError = r.failures.last.failure.Err.Error()

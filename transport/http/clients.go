@@ -51,7 +51,7 @@ var (
 	aPattern  = param{schema: "string", expected: "a pattern such as orders.* or plant.>", valid: subject.ValidPattern}
 	aPageSize = param{schema: "integer", expected: fmt.Sprint("an integer from 1 to ", maxClients),
 		valid: upTo(maxClients, strconv.Atoi)}
-	aProtocol = oneOf("nats", "http", "ice", "rmr")
+	aProtocol = oneOf("nats", "http", "ice", "rmr", "group")
 )
 
 // clientService lists and disconnects clients.

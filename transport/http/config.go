@@ -115,6 +115,8 @@ type Config struct {
 	// Patterns serves event streams by pattern, and Clients the list of clients. If one is nil, its requests fail.
 	Patterns Patterns
 	Clients  Clients
+	// Workers counts the members of a durable queue group on all nodes. If nil, responses report none.
+	Workers func(topic, group string) int
 	// Describe returns an event's values as text. If nil, streams omit them.
 	Describe func(*api.Received) (string, error)
 	// Standing decides which requests the node serves. If it is nil, the node counts as an up-to-date member.

@@ -35,6 +35,7 @@ const public fsm.Role = "none"
 // services holds the handlers, grouped by resource. Each service has only the dependencies that it uses.
 type services struct {
 	topics   *topicService
+	groups   *groupService
 	links    *linkService
 	clusters *clusterService
 	scripts  *applyService
@@ -73,6 +74,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 	return &services{
 		planner:  plans,
 		topics:   &topicService{replica: r, figures: c.Figures, planner: plans},
+		groups:   &groupService{replica: r, planner: plans, clients: c.Clients, workers: c.Workers},
 		links:    &linkService{replica: r, clusters: clusters, figures: c.Figures, planner: plans, sizeMax: c.EventSizeMax},
 		clusters: &clusterService{replica: r, clusters: clusters},
 		scripts:  &applyService{replica: r, routes: routes, planner: plans, grants: grants},
@@ -159,9 +161,20 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			params:  []param{topic.repeat()}},
 		{pattern: "DELETE /v1/subscribers", id: "unsubscribe", role: fsm.RoleOperate,
 			grant:   needs(access.Manage, "topic"),
-			handler: call(s.topics.unsubscribe), plan: previewOf(s.planner, unsubscribeOp),
-			summary: "Remove a subscriber.",
+			handler: call(s.topics.unsubscribe), plan: previewOf(s.planner, s.topics.unsubscribeOp),
+			summary: "Remove a subscriber, or the durable queue group `group/NAME`.",
 			params:  []param{topic.require(), aString.named("identity", "the subscriber's Ice identity").require()}},
+		{pattern: "GET /v1/groups", id: "listGroups", role: fsm.RoleRead, grant: seeing,
+			handler: readIn(s.groups.list),
+			summary: "List the durable queue groups, with their workers and backlogs on all nodes.",
+			params:  []param{topic.repeat()}},
+		{pattern: "POST /v1/groups", id: "addGroup", role: fsm.RoleOperate, grant: byHandler,
+			handler: withBody(s.groups.add, bodyLimit, "topic", "name"), plan: withBody(s.groups.planAdd, bodyLimit, "topic", "name"),
+			summary: "Declare a durable queue group, unless it exists. The first group raises the cluster version to 10."},
+		{pattern: "DELETE /v1/groups", id: "removeGroup", role: fsm.RoleOperate, grant: needs(access.Manage, "topic"),
+			handler: call(s.groups.remove), plan: previewOf(s.planner, s.groups.removeOp),
+			summary: "Remove a durable queue group, and discard its backlog.",
+			params:  []param{topic.require(), name}},
 		{pattern: "GET /v1/graph", id: "graph", role: fsm.RoleRead, grant: byHandler,
 			handler: read(s.topics.graph),
 			summary: "Return all topics and links at one index."},
@@ -216,7 +229,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			summary: "List one page of the clients of all nodes and protocols. Works without a leader.",
 			params: []param{aString.named("topic", "only the subscribers of this name, which need not be a topic"),
 				aPattern.named("match", "only clients with a subscription that overlaps this pattern"),
-				aProtocol.named("protocol", "`nats`, `http`, `ice` or `rmr`").repeat(),
+				aProtocol.named("protocol", "`nats`, `http`, `ice`, `rmr`, or `group` for durable queue groups").repeat(),
 				aString.named("node", "only this node's clients"), aString.named("id", "only this client"),
 				oneOf("id", "backlog").named("sort", "`id`, or `backlog` for the largest first"),
 				aPageSize.named("limit", "the size of the page: 100 by default, at most 1000"),

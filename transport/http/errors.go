@@ -48,7 +48,7 @@ var kinds = map[topics.Kind]api.Kind{
 	fsm.ErrGrant:         api.BadRequest,
 	fsm.ErrNoGrant:       api.NoSuchGrant,
 	fsm.ErrGroup:         api.BadRequest,
-	fsm.ErrNoGroup:       api.NotFound,
+	fsm.ErrNoGroup:       api.NoSuchGroup,
 	fsm.ErrPolicy:        api.BadRequest,
 	fsm.ErrNoPolicy:      api.NoSuchPolicy,
 	fsm.ErrLockout:       api.InUse,

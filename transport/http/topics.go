@@ -194,12 +194,23 @@ func qosValues(settings []topics.Setting) map[string]string {
 	return out
 }
 
-func unsubscribeOp(_ context.Context, r *http.Request) (fsm.Unsubscribe, error) {
+// unsubscribeOp returns a DropGroup for the identity of a durable queue group, and otherwise an Unsubscribe.
+func (s *topicService) unsubscribeOp(ctx context.Context, r *http.Request) (fsm.Op, error) {
 	id, err := proto.ParseIdentity(queryOf(r).Get("identity"))
 	if err != nil {
-		return fsm.Unsubscribe{}, errorf(api.BadRequest, "%v", err)
+		return nil, errorf(api.BadRequest, "%v", err)
 	}
-	return fsm.Unsubscribe{Topic: queryOf(r).Get("topic"), Identity: topics.Identity(id)}, nil
+	topic := queryOf(r).Get("topic")
+	if id.Category == topics.GroupCategory {
+		v, err := s.replica.Read(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if v.Graph.HasGroup(topic, id.Name) {
+			return fsm.DropGroup{Topic: topic, Name: id.Name}, nil
+		}
+	}
+	return fsm.Unsubscribe{Topic: topic, Identity: topics.Identity(id)}, nil
 }
 
 func noSubscriber(op fsm.Unsubscribe) error {
@@ -207,7 +218,7 @@ func noSubscriber(op fsm.Unsubscribe) error {
 }
 
 func (s *topicService) unsubscribe(ctx context.Context, r *http.Request) (api.Removed, error) {
-	op, err := unsubscribeOp(ctx, r)
+	op, err := s.unsubscribeOp(ctx, r)
 	if err != nil {
 		return api.Removed{}, err
 	}
@@ -216,8 +227,8 @@ func (s *topicService) unsubscribe(ctx context.Context, r *http.Request) (api.Re
 	if err != nil {
 		return api.Removed{}, err
 	}
-	if result.Count == 0 {
-		return api.Removed{}, noSubscriber(op)
+	if o, ok := op.(fsm.Unsubscribe); ok && result.Count == 0 {
+		return api.Removed{}, noSubscriber(o)
 	}
 	return api.Removed{Removed: result.Count, Discarded: discarded}, nil
 }

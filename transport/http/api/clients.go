@@ -2,17 +2,17 @@ package api
 
 import "time"
 
-// Client is a connection to one node, or an Ice subscriber, which all nodes call.
+// Client is a connection to one node, or an Ice subscriber or durable queue group, which all nodes serve.
 type Client struct {
-	// ID is NODE/KIND-NUMBER, or ice-subscriber-SERIAL. A node starts its numbers again when it restarts.
+	// ID is NODE/KIND-NUMBER, ice-subscriber-SERIAL or group-SERIAL. A node starts its numbers again when it restarts.
 	ID string `json:"id"`
-	// Protocol is nats, http, ice or rmr.
+	// Protocol is nats, http, ice or rmr. It is group for a durable queue group, whose workers are nats clients.
 	Protocol string `json:"protocol"`
-	// Kind is connection, stream (HTTP), subscriber (Ice), endpoint (a destination of relayed RMR messages) or control
-	// (an RMR connection for route tables).
+	// Kind is connection, stream (HTTP), subscriber (Ice), group, endpoint (a destination of relayed RMR messages) or
+	// control (an RMR connection for route tables).
 	Kind string `json:"kind"`
-	// Node is the client's node. For an Ice subscriber, whose counters are sums over all nodes, it is the node with the
-	// largest backlog, or else with the most deliveries.
+	// Node is the client's node. For an Ice subscriber or a group, whose counters are sums over all nodes, it is the node
+	// with the largest backlog, or else with the most deliveries.
 	Node    string `json:"node"`
 	Address string `json:"address"`
 	// Name and Library are what the client claims about itself. An Ice subscriber's name is its identity.

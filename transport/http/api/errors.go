@@ -48,6 +48,7 @@ const (
 	NoSuchToken    Kind = "no_such_token"
 	NoSuchGrant    Kind = "no_such_grant"
 	NoSuchPolicy   Kind = "no_such_policy"
+	NoSuchGroup    Kind = "no_such_group"
 	QuorumAtRisk   Kind = "would_lose_quorum"
 	Changed        Kind = "changed_meanwhile"
 	NotBuilt       Kind = "later_version"
@@ -104,6 +105,7 @@ var meanings = map[Kind]meaning{
 	NoSuchToken:    {http.StatusNotFound, ExitRefused},
 	NoSuchGrant:    {http.StatusNotFound, ExitRefused},
 	NoSuchPolicy:   {http.StatusNotFound, ExitRefused},
+	NoSuchGroup:    {http.StatusNotFound, ExitRefused},
 	NoSuchMEID:     {http.StatusNotFound, ExitRefused},
 	QuorumAtRisk:   {http.StatusConflict, ExitRefused},
 	Changed:        {http.StatusConflict, ExitRefused},

@@ -7,7 +7,7 @@ import (
 
 // Plan describes the consequences of a change.
 type Plan struct {
-	// Changes lists the topics and links that are created, changed and removed.
+	// Changes lists the topics, links and queue groups that are created, changed and removed.
 	Changes []Change `json:"changes"`
 	// Losses lists the subscribers and backlogs that go.
 	Losses []Loss `json:"losses,omitempty"`
@@ -17,6 +17,8 @@ type Plan struct {
 	Gains []Gain `json:"gains,omitempty"`
 	// Warnings describe the gains, the events at risk, and what else weakens delivery.
 	Warnings []string `json:"warnings,omitempty"`
+	// RaisesVersion is true if the change raises the cluster version, so that no node can go back to an older release.
+	RaisesVersion bool `json:"raises_version,omitempty"`
 	// Takeover is set for a restore that may affect another cluster's RMR applications, if the request asks for it.
 	Takeover *Takeover `json:"takeover,omitempty"`
 }
@@ -29,10 +31,10 @@ type Gain struct {
 	Text string `json:"text"`
 }
 
-// NeedsConsent reports whether the change widens access, or may discard acknowledged durable events.
+// NeedsConsent reports whether the change widens access, raises the cluster version, or may discard acknowledged durable events.
 func (p Plan) NeedsConsent() bool {
 	durable := func(l Loss) bool { return l.Discarded != nil && l.Discarded.Durable }
-	return len(p.Gains)+len(p.AtRisk) > 0 || slices.ContainsFunc(p.Losses, durable)
+	return len(p.Gains)+len(p.AtRisk) > 0 || p.RaisesVersion || slices.ContainsFunc(p.Losses, durable)
 }
 
 // DurabilityWarning returns the warning for a link from a durable topic to an ordinary one.

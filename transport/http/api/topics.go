@@ -153,14 +153,16 @@ type Applied struct {
 
 // Change is a single change to the graph.
 type Change struct {
-	// Op is create, destroy, link, cost or unlink. In the history it can also be subscribe or unsubscribe, and To is
-	// then the subscriber's identity.
+	// Op is create, destroy, link, cost or unlink. For a queue group, and in the history for an Ice subscriber, it
+	// is subscribe or unsubscribe, and To is the identity.
 	Op   string `json:"op"`
 	From string `json:"from"`
 	To   string `json:"to,omitempty"`
 	Cost int32  `json:"cost,omitempty"`
 	// Was is the previous cost, if Op is cost.
 	Was int32 `json:"was,omitempty"`
+	// Group is the name of the durable queue group that is added or removed.
+	Group string `json:"group,omitempty"`
 }
 
 // Cluster is another floe cluster.

@@ -21,7 +21,7 @@ func Commands() []*command.Spec {
 		node.ConfigCommands(), graph.TopicCommands(), graph.LinkCommands(), event.Commands(), graph.Commands(),
 		rmr.RouteCommands(), rmr.MEIDCommands(), rmr.MessageCommands(), monitor.TraceCommands(),
 		graph.HistoryCommands(), monitor.TopCommands(),
-		monitor.ClientCommands(), inShell(graph.PolicyCommands()), inShell(event.FailedCommands()),
+		monitor.ClientCommands(), inShell(graph.PolicyCommands()), inShell(graph.GroupCommands()), inShell(event.FailedCommands()),
 		monitor.StatusCommands(), member.Commands(), node.SettingCommands(),
 		backup.Commands(), backup.RecoverCommands(), graph.ClusterCommands(), backup.ImportCommands(),
 		security.CertCommands(), security.TokenCommands(), inShell(security.AccessCommands()), security.KeyCommands(),

@@ -57,6 +57,7 @@ var commandSynonyms = map[string]string{
 	"cert show":      "cert/inspect cert/info",
 	"token":          "auth user users",
 	"policy":         "durable persistent retention ttl policies",
+	"group":          "groups queue consumer workers",
 	"access":         "acl permissions grant",
 	"access grant":   "access/add access/allow access/set",
 	"keys":           "keyring",

@@ -256,6 +256,7 @@ func (n *Node) makeHTTP() error {
 		Behind:   n.nodesBehind,
 		Events:   eventsAPI{n},
 		Patterns: eventsAPI{n},
+		Workers:  n.native.Workers,
 		Describe: n.describe,
 		Clusters: n.federation,
 		Settings: n.options.Settings,

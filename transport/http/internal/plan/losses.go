@@ -55,8 +55,10 @@ func (t Transition) lostReceivers(was *topics.Topic) (loss api.Loss, serials []u
 	loss.Topic = was.Name
 	for _, s := range was.Subscriptions {
 		if next := t.After.Graph.FindSubscription(was.Name, s.Identity); next == nil || next.Serial != s.Serial {
-			loss.Subscribers = append(loss.Subscribers, proto.Identity(s.Identity).String())
 			serials = append(serials, s.Serial)
+			if s.Group == "" { // a group is listed among the changes
+				loss.Subscribers = append(loss.Subscribers, proto.Identity(s.Identity).String())
+			}
 		}
 	}
 	slices.Sort(loss.Subscribers)

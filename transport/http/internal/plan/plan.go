@@ -15,6 +15,9 @@ import (
 	"floe/transport/http/api"
 )
 
+// RaiseWarning is the warning for a change that brings a cluster its first durable queue group.
+const RaiseWarning = "the first queue group raises the cluster version to 10, after which no node can go back to v0.9.0"
+
 // Transition is a change of the state. Only Before and After are required.
 type Transition struct {
 	// Before and After are complete states.
@@ -55,6 +58,10 @@ func (t Transition) Harm(ctx context.Context) api.Plan {
 	}
 	for _, d := range p.AtRisk {
 		p.Warnings = append(p.Warnings, riskWarning(d))
+	}
+	p.RaisesVersion = t.Before.Version < fsm.Version10 && t.After.Version >= fsm.Version10
+	if p.RaisesVersion {
+		p.Warnings = append(p.Warnings, RaiseWarning)
 	}
 	p.Warnings = slices.Concat(p.Warnings, t.policyWarnings(), t.linkWarnings())
 	return p

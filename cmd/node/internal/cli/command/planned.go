@@ -152,6 +152,10 @@ func markSpaces(name string) string {
 
 // ChangeText formats a change of the graph as a line of a diff.
 func ChangeText(c api.Change) string {
+	subscriber := "subscriber " + c.To
+	if c.Group != "" {
+		subscriber = "group " + c.Group
+	}
 	switch c.Op {
 	case "create":
 		return "+ topic " + c.From
@@ -160,9 +164,9 @@ func ChangeText(c api.Change) string {
 	case "link":
 		return fmt.Sprintf("+ %s to %s with cost %d", c.From, c.To, c.Cost)
 	case "subscribe":
-		return "+ subscriber " + c.To + " of " + c.From
+		return "+ " + subscriber + " of " + c.From
 	case "unsubscribe":
-		return "- subscriber " + c.To + " of " + c.From
+		return "- " + subscriber + " of " + c.From
 	case "cost":
 		return fmt.Sprintf("~ %s to %s with cost %d, was %d", c.From, c.To, c.Cost, c.Was)
 	}

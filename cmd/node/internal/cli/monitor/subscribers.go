@@ -67,7 +67,7 @@ func connectedSubscribers(ctx context.Context, s *command.Session, topics []stri
 		limit = 0
 	}
 	for _, t := range counts.Topics {
-		count := t.Subscribers - t.Protocols["ice"]
+		count := t.Subscribers - t.Protocols["ice"] - t.Protocols["group"]
 		if count == 0 {
 			continue
 		}

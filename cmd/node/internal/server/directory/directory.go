@@ -5,8 +5,8 @@
 // keys of at most one page. The requesting node merges these, and in the second round fetches only the rows that are on
 // the page. The cursor is the last key, so no node remembers anything between pages.
 //
-// An Ice subscriber belongs to no node. The requesting node takes its key from the local replica, and adds up the
-// counters of all nodes.
+// An Ice subscriber or a durable queue group belongs to no node. The requesting node takes its key from the local
+// replica, and adds up the counters of all nodes.
 //
 // Start reading at [Directory.List]. local.go has the other end of the calls, and view.go applies grants.
 package directory
@@ -185,9 +185,10 @@ func (d *Directory) CountSubscribers(ctx context.Context, topics []string) api.S
 			}
 		})
 	for t := range d.topics(topics) {
-		if len(t.Subscriptions) > 0 {
-			total.add(t.Name, protocolOf(clients.IceSubscriber), len(t.Subscriptions))
-		} else if len(topics) > 0 && total[t.Name] == nil {
+		for i := range t.Subscriptions {
+			total.add(t.Name, protocolOf(kindOf(&t.Subscriptions[i])), 1)
+		}
+		if len(topics) > 0 && total[t.Name] == nil {
 			total[t.Name] = map[string]int{}
 		}
 	}
@@ -225,6 +226,9 @@ func (d *Directory) Disconnect(ctx context.Context, id string, p *access.Permiss
 	case k.ID.Kind == clients.IceSubscriber:
 		return api.Client{}, errorf(api.BadRequest, "%s is an Ice subscriber, which floe would call again; "+
 			"to remove it, unsubscribe %q from topic %q", id, reply.Client.Name, reply.Client.Subscriptions[0])
+	case k.ID.Kind == clients.Group:
+		return api.Client{}, errorf(api.BadRequest, "%s is queue group %q of topic %q, which has no connection; "+
+			"disconnect its workers, or remove it with floe group remove", id, reply.Client.Name, reply.Client.Subscriptions[0])
 	case !reply.Done:
 		return api.Client{}, p.Deny(access.Administer, "disconnecting a client that publishes, or that subscribes "+
 			"to more than the grant manages,")

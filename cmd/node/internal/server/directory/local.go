@@ -86,7 +86,7 @@ func (d *Directory) localRows(ctx context.Context, r rowsRequest) (rows []api.Cl
 func (d *Directory) row(c clients.Client, v view, seen sight, measured rates) api.Client {
 	id, info, node := c.ID(), c.Info(), d.config.Cluster.ID()
 	k := key{Node: node, ID: id}
-	if id.Kind == clients.IceSubscriber {
+	if isReplicated(id.Kind) {
 		k.Node = ""
 	}
 	row := api.Client{

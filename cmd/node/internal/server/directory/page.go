@@ -13,7 +13,7 @@ import (
 // kinds maps each kind of client to the field "kind" of the API.
 var kinds = map[clients.Kind]string{
 	clients.NATS: "connection", clients.HTTP: "stream", clients.Ice: "connection", clients.IceSubscriber: "subscriber",
-	clients.RMR: "connection", clients.RMREndpoint: "endpoint", clients.RMRControl: "control",
+	clients.RMR: "connection", clients.RMREndpoint: "endpoint", clients.RMRControl: "control", clients.Group: "group",
 }
 
 func protocolOf(k clients.Kind) string {
@@ -25,7 +25,7 @@ func protocolOf(k clients.Kind) string {
 type key struct {
 	// Backlog is 0 unless the listing is sorted by backlog.
 	Backlog uint64 `json:",omitempty"`
-	// Node is empty for an Ice subscriber.
+	// Node is empty for an Ice subscriber or a group.
 	Node string
 	ID   clients.ID
 }
@@ -50,7 +50,7 @@ func parseID(text string) (*key, error) {
 	hyphen := strings.LastIndexByte(local, '-')
 	k.ID.Kind = clients.Kind(local[:max(hyphen, 0)])
 	k.ID.Number, _ = strconv.ParseUint(local[hyphen+1:], 10, 64) // on an error, k.String() differs
-	if kinds[k.ID.Kind] == "" || k.String() != text || (k.Node == "") != (k.ID.Kind == clients.IceSubscriber) {
+	if kinds[k.ID.Kind] == "" || k.String() != text || (k.Node == "") != isReplicated(k.ID.Kind) {
 		return nil, errorf(api.BadRequest, "%.100q is not the id of a client, such as n1/nats-2", text)
 	}
 	return k, nil

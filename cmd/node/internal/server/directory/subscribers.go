@@ -15,15 +15,15 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// subscriber presents an Ice subscription as a client, with this node's counters.
+// subscriber presents an Ice subscription or a durable queue group as a client, with this node's counters.
 type subscriber struct {
 	topic        string
 	subscription *topics.Subscription
 	topicStats   func() []delivery.ReceiverStats
 }
 
-// subscribers returns the Ice subscribers of the local replica. It may leave out those that the pattern match does not
-// select. The counters of a topic are read together, on first use.
+// subscribers returns the Ice subscribers and groups of the local replica. It may leave out those that the pattern match
+// does not select. The counters of a topic are read together, on first use.
 func (d *Directory) subscribers(match string) (all []clients.Client) {
 	selected := d.config.Cluster.View().Graph.WithReceivers()
 	if name, isTopic := subject.TopicName([]byte(match)); isTopic && match != "" && subject.Literal(match) {
@@ -49,11 +49,24 @@ func (s subscriber) stats() *delivery.ReceiverStats {
 
 // ID implements clients.Client.
 func (s subscriber) ID() clients.ID {
-	return clients.ID{Kind: clients.IceSubscriber, Number: s.subscription.Serial}
+	return clients.ID{Kind: kindOf(s.subscription), Number: s.subscription.Serial}
 }
+
+func kindOf(s *topics.Subscription) clients.Kind {
+	if s.Group != "" {
+		return clients.Group
+	}
+	return clients.IceSubscriber
+}
+
+// isReplicated reports whether the clients of a kind are subscriptions, which belong to no node.
+func isReplicated(k clients.Kind) bool { return k == clients.IceSubscriber || k == clients.Group }
 
 // Info implements clients.Client.
 func (s subscriber) Info() clients.Info {
+	if s.subscription.Group != "" {
+		return clients.Info{Name: s.subscription.Group}
+	}
 	return clients.Info{
 		Name: proto.Identity(s.subscription.Identity).String(), Address: s.address(),
 		Principal: access.ParseClient(s.subscription.Owner).Name,

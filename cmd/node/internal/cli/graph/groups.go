@@ -1,0 +1,86 @@
+package graph
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+)
+
+// GroupCommands returns floe group and its subcommands.
+func GroupCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "group", Short: "give NATS workers each event of a durable topic at least once",
+			Long: `Manage durable queue groups. The NATS subscribers in a declared queue group share
+the events of a durable topic. An event stays in the group's backlog until one of
+these workers acknowledges it, even while no worker is connected.`,
+			Example: "floe group list"},
+		{Name: "add", Parent: "group", Args: "TOPIC NAME", Min: 2, Max: 2, Topic: command.FirstArg,
+			Short: "declare a durable queue group",
+			Long: `Declare a durable queue group on a durable topic. Its workers must acknowledge each
+event, so deploy that first. If the group exists, nothing changes. The first group
+raises the cluster version to 10, after which no node can go back to v0.9.0.`,
+			Flags:   command.AddPlanFlags,
+			Example: "floe group add orders.new billing",
+			Run:     runGroupAdd},
+		{Name: "list", Parent: "group", Args: "[TOPIC]", Max: 1, HasJSON: true, HasStale: true, Topic: command.FirstArg,
+			Short:   "list the groups with their workers and backlogs, on all nodes",
+			Example: "floe group list",
+			Run:     runGroupList},
+		{Name: "remove", Parent: "group", Args: "TOPIC NAME", Min: 2, Max: 2, Topic: command.FirstArg,
+			Short: "remove a group and discard its backlog",
+			Long: `Remove a group and discard its backlog. Workers that stay connected become an
+ordinary queue group, which gets each event at most once.`,
+			Flags:   command.AddPlanFlags,
+			Example: "floe group remove orders.new billing",
+			Run:     runGroupRemove},
+	}
+}
+
+func runGroupAdd(ctx context.Context, s *command.Session, c *command.Call) error {
+	add := func(to *client.Client) error { return explainNoGroups(to.AddGroup(ctx, c.Args[0], c.Args[1])) }
+	return s.RunFlow(c, s.RequestFlow(c, add))
+}
+
+func runGroupRemove(ctx context.Context, s *command.Session, c *command.Call) error {
+	remove := func(to *client.Client, name string) error {
+		return explainNoGroups(to.RemoveGroup(ctx, c.Args[0], name))
+	}
+	return s.RunFlow(c, s.RemovalFlow(c, c.Args[1:], remove))
+}
+
+// explainNoGroups replaces the error of a node that lacks the endpoints for groups.
+func explainNoGroups(err error) error {
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Kind == api.NotFound || errors.Is(err, errors.ErrUnsupported) {
+		return &api.Error{Kind: api.Version, Message: "the node runs an older release, which has no queue groups; upgrade all nodes first"}
+	}
+	return err
+}
+
+func runGroupList(ctx context.Context, s *command.Session, c *command.Call) error {
+	all, err := s.Client.Groups(ctx, c.Args...)
+	if err != nil {
+		return explainNoGroups(err)
+	}
+	for _, m := range all.Missing {
+		console.Fprintf(s.Err, "warning: the backlogs on node %s are not counted: %s\n", m.Node, m.Reason)
+	}
+	return s.Print(all, func() {
+		if hinted := s.HintIfEmpty(len(all.Groups), "no groups; floe group add TOPIC NAME declares one"); hinted {
+			return
+		}
+		w := s.Columns("TOPIC\tGROUP\tWORKERS\tBACKLOG\tOLDEST")
+		for _, g := range all.Groups {
+			oldest := "-"
+			if g.Backlog > 0 {
+				oldest = (time.Duration(g.OldestSeconds) * time.Second).String()
+			}
+			console.Fprintf(w, "%s\t%s\t%d\t%d\t%s\n", g.Topic, g.Name, g.Workers, g.Backlog, oldest)
+		}
+		_ = w.Flush()
+	})
+}

@@ -1,0 +1,29 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"floe/transport/http/api"
+)
+
+// Groups lists the durable queue groups of the named topics, or of all topics.
+func (c *Client) Groups(ctx context.Context, topics ...string) (api.Groups, error) {
+	return get[api.Groups](ctx, c, "/v1/groups", url.Values{"topic": topics})
+}
+
+// AddGroup declares a durable queue group on a durable topic, unless the group exists. A cluster's first group raises the
+// cluster version to 10.
+func (c *Client) AddGroup(ctx context.Context, topic, name string) error {
+	if err := checkText(topic, name); err != nil {
+		return err
+	}
+	_, err := change[api.Done](ctx, c, http.MethodPost, "/v1/groups", nil, api.NewGroup{Topic: topic, Name: name})
+	return err
+}
+
+// RemoveGroup removes a durable queue group, and discards its backlog.
+func (c *Client) RemoveGroup(ctx context.Context, topic, name string) error {
+	return c.discard(ctx, "/v1/groups", url.Values{"topic": {topic}, "name": {name}})
+}
