@@ -4,12 +4,14 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"floe/scripts/floetest"
 )
 
 // orderService applies each idempotency key once. Its first two responses to the order "two" fail, in different ways.
@@ -62,17 +64,60 @@ func (s *orderService) start(t *testing.T, address string) *http.Server {
 	return server
 }
 
-// useForwarder replaces the subscriber's servant with the manual's forwarder to an address.
-func (b *billing) useForwarder(address string) {
-	_, section, _ := strings.Cut(readPage(b.t, "durable.md"), "## Forward events to an HTTP service")
-	class := strings.Replace(fenced.FindStringSubmatch(section)[2], "127.0.0.1:8080", address, 1)
-	program := read(b.t, filepath.Join(b.dir, "main.py"))
-	b.write("main.py", regexp.MustCompile(`class Billing.*\n.*\n`).ReplaceAllLiteralString(program, class+"\n"))
+// goWorker runs the Go programs of durable.md against one node.
+type goWorker struct {
+	*billing
+	program string
+}
+
+func newGoWorker(t *testing.T, retry string) *goWorker {
+	b := &billing{t: t, node: floetest.StartNode(t, "n1", "--nats", ":4222"), dir: t.TempDir()}
+	b.node.Must("create", "orders.new")
+	b.node.Must("policy", "set", "orders.>", "--durable", "--retry", retry)
+	b.node.Must("group", "add", "orders.new", "billing")
+	return &goWorker{b, strings.Replace(blockIn(t, "durable.md", "go"), "127.0.0.1", b.node.IP, 1)}
+}
+
+// useForwarder follows the manual's steps for a forwarder to an address.
+func (w *goWorker) useForwarder(address string) {
+	_, section, _ := strings.Cut(readPage(w.t, "durable.md"), "# Forward events to an HTTP service")
+	head, _, _ := strings.Cut(w.program, "func handle")
+	head = strings.Replace(head, `"fmt"`, `"bytes"; "net/http"; "time"`, 1)
+	w.program = head + strings.Replace(fenced.FindStringSubmatch(section)[2], "127.0.0.1:8080", address, 1)
+}
+
+func (w *goWorker) start() (kill func()) {
+	w.write("main.go", w.program)
+	binary := filepath.Join(w.dir, "worker")
+	if out, err := exec.CommandContext(w.t.Context(), "go", "build", "-o", binary, filepath.Join(w.dir, "main.go")).CombinedOutput(); err != nil {
+		w.t.Fatalf("%v: %s", err, out)
+	}
+	cmd := exec.CommandContext(w.t.Context(), "sh", "-c", "exec ./worker >>received 2>&1")
+	cmd.Dir = w.dir
+	if err := cmd.Start(); err != nil {
+		w.t.Fatal(err)
+	}
+	return func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+	}
+}
+
+func TestWorkerOfTheManualGetsTheEventsOfItsAbsence(t *testing.T) {
+	t.Parallel()
+	w := newGoWorker(t, "5s")
+	w.node.Must("pub", "orders.new", "order 1")
+	kill := w.start()
+	w.await("billing order 1\n", w.received)
+	kill()
+	w.node.Must("pub", "orders.new", "order 2")
+	defer w.start()()
+	w.await("billing order 2\n", w.received)
 }
 
 func TestForwarderOfTheManualLetsFloeSetARefusedOrderAside(t *testing.T) {
 	t.Parallel()
-	b := newBilling(t)
+	b := newGoWorker(t, "300ms")
 	service := &orderService{attempts: map[string]int{}}
 	b.useForwarder(service.start(t, b.node.IP+":0").Addr)
 	defer b.start()()
@@ -88,10 +133,9 @@ func TestForwarderOfTheManualLetsFloeSetARefusedOrderAside(t *testing.T) {
 
 func TestForwarderOfTheManualSurvivesARestartOfItsEndpointAndOfItself(t *testing.T) {
 	t.Parallel()
-	b := newBilling(t)
+	b := newGoWorker(t, "10m")
 	service := &orderService{attempts: map[string]int{}}
 	server := service.start(t, b.node.IP+":0")
-	b.node.Must("policy", "set", "orders.>", "--durable", "--retry", "10m")
 	b.useForwarder(server.Addr)
 	kill := b.start()
 	b.node.Must("pub", "orders.new", "one")

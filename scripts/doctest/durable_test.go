@@ -178,7 +178,8 @@ func TestNATSPublisherOfTheManualLosesNothingThroughKillsAndAFullSpool(t *testin
 	flags := []string{"--nats", ":4222", "--spool-bytes", "1MiB"}
 	b := newBilling(t, flags...)
 	b.start()()
-	b.write("main.go", natsPublisher+blockIn(t, "durable.md", "go"))
+	_, section, _ := strings.Cut(readPage(t, "durable.md"), "## Publish")
+	b.write("main.go", natsPublisher+fenced.FindStringSubmatch(section)[2])
 	publisher := exec.CommandContext(t.Context(), "go", "run", filepath.Join(b.dir, "main.go"), b.node.IP)
 	var stderr strings.Builder
 	publisher.Stderr = &stderr
