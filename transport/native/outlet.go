@@ -23,8 +23,9 @@ type outlet struct {
 	stall stall
 	ids   []topics.ID // guarded by Native.mu
 	// serial orders the outlets. It is 0 until the first interest arrives, and guarded by Native.mu.
-	serial uint64
-	closed atomic.Bool
+	serial   uint64
+	closed   atomic.Bool
+	reported bool // see abandonAtStop
 	// patterns holds that node's subscriptions by subject. Only the stream's reader uses it.
 	patterns map[pattern]*subscription
 }
@@ -135,7 +136,7 @@ func (n *Native) Drain(ctx context.Context) int {
 		left := 0
 		n.mu.Lock()
 		for o := range n.outlets {
-			o.stall.abandon()
+			o.abandonAtStop()
 			left += o.queue.unsent()
 		}
 		for _, w := range n.waiters.list {

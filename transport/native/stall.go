@@ -75,6 +75,16 @@ func (n *Native) abandonOutlets(node string) {
 	}
 }
 
+// abandonAtStop abandons the stream of a node that stops, and reports the events that wait behind a stall. The other node
+// sees only a restart. Native.mu must be held.
+func (o *outlet) abandonAtStop() {
+	if unsent := o.queue.unsent(); unsent > 0 && o.stall.active.Load() && !o.reported {
+		o.reported = true
+		o.queue.events.ReportDisconnect(unsent, "this node stopped while the connection to that one was silent", false)
+	}
+	o.stall.abandon()
+}
+
 // inletStalled makes settling ignore a node for as long as its stream is stalled. n.mu must be held.
 func (n *Native) inletStalled(in *inlet) {
 	in.failing = in.stall.active.Load()

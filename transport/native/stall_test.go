@@ -12,6 +12,8 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
+	"floe/topics"
+	"floe/transport/delivery"
 )
 
 // stalls lets a test stall the streams of one node, which still carry frames.
@@ -196,6 +198,33 @@ func TestBrokenStreamIsALossUnlessTheOtherNodeHasRestarted(t *testing.T) {
 					t.Errorf("after ten minutes: %q", got)
 				}
 			})
+		})
+	}
+}
+
+func TestStopReportsTheEventsBehindAStalledStreamOnly(t *testing.T) {
+	for _, stalled := range []bool{false, true} {
+		virtual.Test(t, func(t *testing.T) {
+			at1, g := new(stalls), newGroup(t, "A")
+			g.do(t, fsm.SetMember{Member: fsm.Member{ID: "n2"}})
+			n := newNet(t, g).start("n1", at1.configure)
+			hub := n.config.Hub.(*delivery.Hub)
+			a, b := newStreams()
+			b.out = make(chan []byte) // never read
+			a.out <- interestFrame(1, []topics.ID{hub.Topic("A").ID()})
+			go n.Serve(t.Context(), "n2", b)
+			defer a.Abort()
+			virtual.Wait()
+			for range 3 {
+				publish(t, n, "A", Message{})
+			}
+			at1.set(stalled)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			n.Drain(ctx)
+			if got := fmt.Sprint(hub.Findings()); strings.Contains(got, "events_lost 3 queued events were dropped") != stalled {
+				t.Errorf("stalled %t: %s", stalled, got)
+			}
 		})
 	}
 }
