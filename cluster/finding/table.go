@@ -67,19 +67,19 @@ var table = []Entry{
 		Code:    Spool,
 		Meaning: "The spool is off, full or failing, or a durable topic has refused a publish.",
 		Risk:    "Durable topics refuse events, and other backlogs are limited to memory.",
-		Remedy:  "Run `floe status`. Bring back the subscriber that it names, raise `--spool-bytes`, or repair the disk.",
+		Remedy:  "Run `floe status`. Bring back the subscriber or workers that it names, raise `--spool-bytes`, or repair the disk.",
 	},
 	{
 		Code:    DeliveryStuck,
-		Meaning: "A link is down, a durable subscriber keeps failing on one event, the node reaches few of its subscribers, or a copy in standby holds events.",
+		Meaning: "A link is down, a durable subscriber or queue group keeps failing on one event, the node reaches few of its subscribers, or a copy in standby holds events.",
 		Risk:    "Events wait, and are dropped or refused once the spool is full.",
 		Remedy:  "Run `floe status`. Repair the far side, subscriber or network that it names.",
 	},
 	{
 		Code:    EventsFailed,
-		Meaning: "A policy's `--retry` has set events aside.",
-		Risk:    "The subscriber lacks these events until they are replayed.",
-		Remedy:  "Run `floe failed list`. Fix the subscriber, and then use `floe failed replay` or `floe failed discard`.",
+		Meaning: "A policy's `--retry`, or a queue group's worker, has set events aside.",
+		Risk:    "The subscriber or queue group lacks these events until they are replayed.",
+		Remedy:  "Run `floe failed list`. Fix the subscriber or worker, and then use `floe failed replay` or `floe failed discard`.",
 	},
 	{
 		Code:    EventsLost,
@@ -132,7 +132,7 @@ var table = []Entry{
 	{
 		Code:    Backlog,
 		Warning: true,
-		Meaning: "Events wait for an absent or stalled subscriber, a slow link or a hand-over.",
+		Meaning: "Events wait for an absent or stalled subscriber, a queue group whose workers are absent or do not acknowledge, a slow link or a hand-over.",
 		Risk:    "The backlog can fill the spool, or outlast `--keep`.",
 		Remedy:  "Run `floe status`. Bring back the receiver, or remove it.",
 	},
@@ -141,13 +141,13 @@ var table = []Entry{
 		Warning: true,
 		Meaning: "In the last ten minutes, a backlog was dropped on request, with an ordinary subscriber, or with a NATS or HTTP connection.",
 		Risk:    "That receiver has missed events.",
-		Remedy:  "Run `floe status`. If the receiver needs every event, use a durable topic and an Ice subscriber.",
+		Remedy:  "Run `floe status`. If the receiver needs every event, use a durable topic with a queue group or an Ice subscriber.",
 	},
 	{
 		Code:    Standby,
 		Warning: true,
 		Meaning: "The route manager or a restored copy is in standby.",
-		Risk:    "Applications get no route tables, and a copy sends no events to Ice subscribers or links.",
+		Risk:    "Applications get no route tables, and a copy sends no events to Ice subscribers, queue groups or links.",
 		Remedy:  "Run `floe status`. To take over, stop rtmgr or the original cluster, and run `floe routes standby off`.",
 	},
 	{
@@ -168,7 +168,7 @@ var table = []Entry{
 	{
 		Code:    Advice,
 		Warning: true,
-		Meaning: "A setting has no effect, old files are set aside, or an RMR application should register or restart.",
+		Meaning: "A setting has no effect, old files are set aside, submgr does not list a subscription, or an RMR application should register or restart.",
 		Risk:    "The files take space, and the application may have wrong routes.",
 		Remedy:  "Run `floe status`, which names the remedy.",
 	},

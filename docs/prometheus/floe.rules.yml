@@ -230,6 +230,22 @@ groups:
         annotations:
           summary: "events for {{ if $labels.topic }}{{ $labels.subscriber }} of topic {{ $labels.topic }}{{ else }}a subscriber{{ end }} wait {{ $value | humanizeDuration }} at {{ $labels.instance }}"
           description: "Its backlog overflows to disk, and events are dropped or refused when the spool is full. `floe status` lists the largest backlogs."
+      - alert: FloeGroupWithoutWorkers
+        expr: floe_group_oldest_seconds > 30 and floe_group_workers == 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "queue group {{ $labels.group }} of topic {{ $labels.topic }} has no worker, and its events wait at {{ $labels.instance }}"
+          description: "Its backlog grows, and publishes are refused when the spool is full. Start a worker, or run `floe group remove`."
+      - alert: FloeGroupSlow
+        expr: floe_group_oldest_seconds > 30 unless floe_group_workers == 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "events for {{ if $labels.topic }}queue group {{ $labels.group }} of topic {{ $labels.topic }}{{ else }}a queue group{{ end }} wait {{ $value | humanizeDuration }} at {{ $labels.instance }}"
+          description: "Its workers are too slow, or do not acknowledge. `floe status` says which, and `floe group list` counts them. Add workers, or check that they call Ack."
       - alert: FloeEventsWait
         # A burst may need minutes to cross a slow link. The warning covers a link whose backlog keeps growing.
         expr: |

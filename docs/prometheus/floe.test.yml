@@ -273,6 +273,24 @@ tests:
               summary: "a subscriber can't be reached from a"
               description: "Its backlog grows, and is discarded if the subscription is removed. `floe subscribers --json` there has the error. Restart the subscriber, or unsubscribe it."
 
+  - name: a group without workers is told apart from one whose workers lag
+    interval: 15s
+    input_series:
+      - {series: 'floe_group_oldest_seconds{job="floe", instance="a", topic="T", group="absent"}', values: "90x40"}
+      - {series: 'floe_group_workers{job="floe", instance="a", topic="T", group="absent"}', values: "0x40"}
+      - {series: 'floe_group_oldest_seconds{job="floe", instance="a", topic="T", group="silent"}', values: "90x40"}
+      - {series: 'floe_group_workers{job="floe", instance="a", topic="T", group="silent"}', values: "2x40"}
+      - {series: 'floe_group_oldest_seconds{job="floe", instance="a", topic="T", group="idle"}', values: "0x40"}
+      - {series: 'floe_group_workers{job="floe", instance="a", topic="T", group="idle"}', values: "0x40"}
+      - {series: 'floe_group_oldest_seconds{job="floe", instance="hidden"}', values: "90x40"}
+    promql_expr_test:
+      - expr: 'count by (alertname, group) (ALERTS{alertstate="firing", alertname=~"FloeGroup.*"})'
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="FloeGroupWithoutWorkers", group="absent"}', value: 1}
+          - {labels: '{alertname="FloeGroupSlow", group="silent"}', value: 1}
+          - {labels: '{alertname="FloeGroupSlow"}', value: 1}
+
   - name: a dead node's scrape target is gone
     interval: 15s
     input_series:

@@ -41,6 +41,10 @@ func TestMetricsReference(t *testing.T) {
 	subscribe(t, n, "A")
 	stallStream(t, n, "B")
 	n.Must("pub", "A", "hello")
+	n.Must("create", "orders")
+	n.Must("policy", "set", "orders", "--durable", "--max-age", "1s") // so that no backlog delays the stop
+	n.Must("group", "add", "orders", "billing")
+	n.Must("pub", "orders", "hello")
 	generateRMRTraffic(t, n)
 
 	floetest.Eventually(t, floetest.Patience, func() error {

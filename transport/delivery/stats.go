@@ -40,6 +40,8 @@ type ReceiverStats struct {
 	Identity topics.Identity
 	Serial   uint64
 	Link     bool
+	// Group is the name of a durable queue group, or empty.
+	Group string
 	Counts
 	// QueuedBytes is the size of the waiting events, as [Limits] counts it.
 	QueuedBytes int
@@ -108,7 +110,7 @@ func (r *Receiver) stats(now int64) ReceiverStats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := ReceiverStats{
-		Identity: r.id, Serial: r.serial, Link: r.link, Counts: r.acks.current(r.queue.Counts()),
+		Identity: r.id, Serial: r.serial, Link: r.link, Group: r.group, Counts: r.acks.current(r.queue.Counts()),
 		QueuedBytes: r.queue.Bytes(), SpooledBytes: r.queue.cursor.SpooledBytes(),
 		State: r.stateName(), Address: r.address, LastFailure: r.failures.last.failed,
 	}

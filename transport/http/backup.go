@@ -105,7 +105,8 @@ func (s *backupService) header(v *fsm.View) backup.Header {
 	}
 	for t := range v.Graph.All() {
 		h.Links += len(t.Links)
-		h.Subscribers += len(t.Subscriptions)
+		h.Groups += len(t.Groups())
+		h.Subscribers += len(t.Subscriptions) - len(t.Groups())
 	}
 	return h
 }
@@ -216,7 +217,7 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 	return api.Restored{
 		ClusterID: now.ClusterID, From: header.ClusterID, FromIndex: header.Index,
 		Index: result.Index, Digest: v.Digest().String(),
-		Topics: header.Topics, Links: header.Links, Subscribers: header.Subscribers,
+		Topics: header.Topics, Links: header.Links, Subscribers: header.Subscribers, Groups: header.Groups,
 		Routes: header.Routes, MEIDs: header.MEIDs, Access: added,
 		Takeover: &api.Takeover{Apps: now.AppNames(), Standby: now.Distribution.Standby, Original: original},
 	}, nil
@@ -233,7 +234,7 @@ func (s *backupService) runningOriginal(ctx context.Context, req restoreRequest)
 
 func countSubscriptions(v *fsm.View) (n int) {
 	for t := range v.Graph.All() {
-		n += len(t.Subscriptions)
+		n += len(t.Subscriptions) - len(t.Groups())
 	}
 	return n
 }

@@ -153,7 +153,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 				aBool.named("messages", "the target is an RMR message type, `MTYPE[/SUBID]`")}},
 		{pattern: "GET /v1/subscribers", id: "listSubscribers", role: fsm.RoleRead, grant: seeing,
 			handler: read(s.topics.listSubscribers),
-			summary: "List Ice subscribers and links, with this node's counters. `GET /v1/clients` has all protocols.",
+			summary: "List Ice subscribers, durable queue groups and links, with this node's counters. `GET /v1/clients` has all protocols.",
 			params:  []param{topic.repeat()}},
 		{pattern: "GET /v1/subscribers/counts", id: "countSubscribers", role: fsm.RoleRead, grant: seeing,
 			handler: call(s.clients.countSubscribers),

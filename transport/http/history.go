@@ -12,6 +12,7 @@ import (
 	"floe/transport/http/internal/apply"
 	"floe/transport/http/internal/diff"
 	"floe/transport/http/internal/linktarget"
+	"floe/transport/http/internal/plan"
 )
 
 const defaultHistoryLimit = 100
@@ -118,7 +119,11 @@ func graphChanges(v *fsm.View, c *fsm.Change) []api.Change {
 		if s.Made {
 			op = "subscribe"
 		}
-		out = append(out, api.Change{Op: op, From: s.Topic, To: identityText(s.Identity)})
+		change := api.Change{Op: op, From: s.Topic, To: identityText(s.Identity)}
+		if s.Group {
+			change = plan.GroupChange(op, s.Topic, s.Identity.Name)
+		}
+		out = append(out, change)
 	}
 	return out
 }

@@ -79,6 +79,12 @@ func changeText(c *fsm.Change, graph []api.Change) string {
 // stepText returns a human-readable description of one graph change.
 func stepText(g api.Change) string {
 	from, to := script.QuoteTopic(g.From), g.To
+	if g.Group != "" && g.Op == "subscribe" {
+		return fmt.Sprintf("add group %s to %s", g.Group, from)
+	}
+	if g.Group != "" {
+		return fmt.Sprintf("remove group %s from %s", g.Group, from)
+	}
 	switch g.Op {
 	case "link":
 		return fmt.Sprintf("link %s to %s with cost %d", from, to, g.Cost)

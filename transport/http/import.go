@@ -227,6 +227,8 @@ func (p *importPlan) alreadyPresent(r *api.ImportReceiver, proxy *proto.Proxy) b
 		return false
 	}
 	switch {
+	case s.Group != "":
+		p.keep("%q is a queue group of topic %q here, so the IceStorm's receiver is left out", text, r.Topic)
 	case r.Link:
 		p.keep("%q subscribes to topic %q, which has a link to it in the IceStorm", text, r.Topic)
 	case string(s.Proxy) != string(r.Proxy):

@@ -72,7 +72,7 @@ func (m visibleMetrics) Gather() ([]*dto.MetricFamily, error) {
 }
 
 // alertGauges are the metrics by topic that the alert rules read. Their hidden series remain without names.
-var alertGauges = []string{"floe_link_state", "floe_subscriber_oldest_seconds", "floe_subscriber_state"}
+var alertGauges = []string{"floe_group_oldest_seconds", "floe_link_state", "floe_subscriber_oldest_seconds", "floe_subscriber_state"}
 
 func (m visibleMetrics) hides(s *dto.Metric) bool {
 	return slices.ContainsFunc(s.Label, func(l *dto.LabelPair) bool {

@@ -234,7 +234,7 @@ func (p *replica) checkVersion(ctx context.Context, op fsm.Op) error {
 	if need < fsm.Version5 || p.View().Version >= need {
 		return nil
 	}
-	v, err := p.Group.Read(ctx)
+	v, err := p.readAll(ctx)
 	if err != nil {
 		return err
 	}

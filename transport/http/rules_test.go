@@ -18,6 +18,7 @@ var aboutTopics = []string{
 	"listIncomingLinks", "traceTopic", "traceEvents", "members", "status", "stopStream",
 	"createTopics", "listClients", "countSubscribers", "disconnect", "destroyTopicPlan", "unlinkPlan", "unsubscribePlan",
 	"listFailed", "readFailed", "replayFailed", "discardFailed",
+	"listGroups", "addGroup", "addGroupPlan", "removeGroup", "removeGroupPlan",
 }
 
 func TestEveryEndpointHasAGrantRule(t *testing.T) {

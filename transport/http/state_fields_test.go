@@ -44,6 +44,9 @@ var stateFields = map[string]string{
 	"Messages.MType":  "snapshot digest restore destroy revert export visible",
 	"Messages.SubID":  "snapshot digest restore destroy revert export visible",
 
+	// A durable queue group is configuration.
+	"Subscription.Group": "snapshot digest restore destroy revert export visible",
+
 	// Subscriptions belong to their clients. A revert brings back only those of a destroyed topic.
 	"Subscription.ByAdmin":   "snapshot restore destroy visible",
 	"Subscription.Identity":  "snapshot digest restore destroy visible",
@@ -194,7 +197,7 @@ var stateRecords = map[string]string{
 	"fsm.RouteChange":        "MType SubID Derived Was Is",
 	"fsm.RouteRecord":        "_struct Verb MType SubID Senders ByMEID Groups Owner MEIDs",
 	"fsm.ServerChange":       "ID Was Is",
-	"fsm.SubscriptionChange": "Topic Identity Made Was",
+	"fsm.SubscriptionChange": "Topic Identity Made Group Was",
 	"fsm.TopicChange":        "Name ID Made",
 	"routing.Changes":        "Routes MEIDs",
 	"routing.Edit":           "table meids",
@@ -246,6 +249,7 @@ func stateCommands() []fsm.Op {
 		fsm.DropPolicy{Pattern: "b"},
 		fsm.Subscribe{Topic: "a", Subscription: subscription},
 		fsm.TakeOver{Topic: "a", Subscription: restarted},
+		fsm.AddGroup{Topic: "a", Name: "g"},
 
 		fsm.ChangeRoutes{Blocks: routes("newrt|start\nmse|1000|-1|h:1\nnewrt|end\nmeid_map|start\nmme_ar|h:1|g1 g2\nmeid_map|end\n")},
 		fsm.ChangeRoutes{Blocks: routes("meid_map|start\nmme_del|g2\nmeid_map|end\n")},

@@ -151,6 +151,7 @@ func topicSubscribers(out []api.Subscriber, v *fsm.View, t *topics.Topic, figure
 		out = append(out, api.Subscriber{
 			Topic:    t.Name,
 			Identity: identityText(sub.Identity),
+			Group:    sub.Group,
 			Proxy:    proxyText(sub.Proxy),
 			QoS:      qosValues(sub.QoS),
 			Serial:   sub.Serial,
@@ -173,7 +174,7 @@ func topicSubscribers(out []api.Subscriber, v *fsm.View, t *topics.Topic, figure
 	return out
 }
 
-// proxyText returns a stored proxy in Ice's string form, or "" if it cannot be decoded.
+// proxyText returns a stored proxy in Ice's string form, or "" if there is none or it cannot be decoded.
 func proxyText(b []byte) string {
 	d := proto.NewDecoder(b, proto.Encoding11)
 	p := d.Proxy()

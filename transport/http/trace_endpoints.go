@@ -9,8 +9,8 @@ import (
 // traceEndpoints returns the rows of the endpoint table for traces and incoming links, and registers their peer calls.
 func traceEndpoints(c Config, r *replica, incoming *incomingService, streams *streamer) []endpoint {
 	traces := &traceService{
-		strictCost: c.StrictCost,
-		replica:    r, incoming: incoming, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints, clients: c.Clients,
+		workers: c.Workers, strictCost: c.StrictCost,
+		replica: r, incoming: incoming, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints, clients: c.Clients,
 	}
 	live := &liveTraceService{replica: r, streams: streams, peers: c.Peers, tracer: &localTracer{
 		replica: r, explainer: traces, events: c.EventTraces, messages: c.MessageTraces,

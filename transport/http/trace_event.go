@@ -105,6 +105,10 @@ func (t *eventTrace) offers(hop int, to, name string) {
 		if !o.Link {
 			r.Topic, r.Identity = o.Topic, identityText(o.Identity)
 			who = name + " -> subscriber " + r.Identity
+			if s := t.seen.View.Graph.FindSubscription(o.Topic, o.Identity); s != nil && s.Group != "" {
+				r.Group = s.Group
+				who = name + " -> group " + s.Group
+			}
 		}
 		if hop >= 0 {
 			indent = "  "

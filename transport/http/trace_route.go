@@ -159,7 +159,11 @@ func (s *traceService) explainTopic(v *fsm.View, name string) []string {
 		return nil
 	}
 	_, nativeLines := s.nativeSubscribers(t)
-	who := api.Plural(len(t.Subscriptions), "Ice subscriber")
+	groups := len(t.Groups())
+	who := api.Plural(len(t.Subscriptions)-groups, "Ice subscriber")
+	if groups > 0 {
+		who += " and " + api.Plural(groups, "queue group")
+	}
 	return append([]string{fmt.Sprintf("topic %q has %s; messages are not forwarded over its links", name, who)}, nativeLines...)
 }
 

@@ -40,6 +40,7 @@ type traceService struct {
 	natives   Natives
 	endpoints Endpoints
 	clients   Clients
+	workers   workerCounter
 
 	strictCost bool
 }
@@ -251,9 +252,19 @@ func (t *topicTrace) topic(topic *topics.Topic, indent string) {
 	}
 	for i := range topic.Subscriptions {
 		sub := &topic.Subscriptions[i]
-		id := identityText(sub.Identity)
-		t.receiver(indent, name+" -> subscriber "+id,
-			api.TraceReceiver{Topic: topic.Name, Identity: id, Figures: t.figures.receiver(topic, sub.Serial)})
+		r := api.TraceReceiver{Topic: topic.Name, Identity: identityText(sub.Identity), Group: sub.Group,
+			Figures: t.figures.receiver(topic, sub.Serial)}
+		if sub.Group == "" {
+			t.receiver(indent, name+" -> subscriber "+r.Identity, r)
+			continue
+		}
+		workers := t.service.workers.of(topic.Name, sub.Group)
+		status := receiverStatus(r.Figures)
+		if workers == 0 {
+			status = "would wait for a worker" + backlogStatus(r.Figures)
+		}
+		t.out.Receivers = append(t.out.Receivers, r)
+		t.why("%s%s -> group %s with %s: %s", indent, name, sub.Group, api.Plural(workers, "worker"), status)
 	}
 	t.out.Native = append(t.out.Native, natives...)
 	for _, line := range nativeLines {
@@ -292,11 +303,16 @@ func (t *topicTrace) receiver(indent, who string, r api.TraceReceiver) {
 // receiverStatus predicts the outcome at a receiver, and describes its failures, backlog and drops.
 func receiverStatus(f *api.Figures) string {
 	text := "would be delivered"
-	if f == nil {
-		return text
-	}
-	if f.State == "retrying" || f.State == "removing" {
+	if f != nil && (f.State == "retrying" || f.State == "removing") {
 		text = fmt.Sprintf("would be queued (%s: %s)", f.State, cmp.Or(f.LastError, "waiting"))
+	}
+	return text + backlogStatus(f)
+}
+
+// backlogStatus describes a receiver's backlog and drops, each after a semicolon. f may be nil.
+func backlogStatus(f *api.Figures) (text string) {
+	if f == nil {
+		return ""
 	}
 	if f.Queued > 0 {
 		text += fmt.Sprintf("; %d queued ahead of it", f.Queued)

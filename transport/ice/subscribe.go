@@ -60,6 +60,10 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 		err = propose(known)
 	}
 	if errors.Is(err, topics.ErrSubscribed) {
+		// After AlreadySubscribed, a client would wait for events.
+		if s := t.face.group.View().Graph.FindSubscription(t.Name, id); s != nil && s.Group != "" {
+			return proto.InvalidSubscriber("group/" + s.Group + " is a queue group of this topic; use another identity")
+		}
 		err = cmp.Or(t.face.renew(ctx, c.Request, op), err)
 	}
 	if err != nil {

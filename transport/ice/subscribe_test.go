@@ -101,3 +101,25 @@ func TestLiveSubscriberMayChangeOnlyToAModeWithReplies(t *testing.T) {
 		}
 	})
 }
+
+func TestIceClientCanNeitherTakeNorRemoveAGroup(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		f := startFace(t, newGroup(t, "IceStorm", append(makeTopics("a"), fsm.RaiseVersion{Version: fsm.Version10},
+			fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}, fsm.AddGroup{Topic: "a", Name: "billing"})...), nil)
+		c, topic := f.dial(t), obj("IceStorm", "topic.a")
+		p := proto.NewProxy(obj("group", "billing"), proto.Endpoint{Type: proto.EndpointTCP, Host: "h", Port: 1})
+		r := c.call(topic, "subscribeAndGetPublisher", 0, subscribeParams(nil, p))
+		if ex, err := proto.ParseUserException(r.Encaps); err != nil || ex.TypeID != proto.TypeInvalidSubscriber {
+			t.Errorf("subscribe: %v, %v", ex, err)
+		}
+		r = c.call(topic, "unsubscribe", proto.ModeIdempotent, func(dst []byte) []byte { return proto.AppendProxy(dst, &p, proto.Encoding11) })
+		if !strings.Contains(r.Text, "group/billing is a queue group") {
+			t.Errorf("unsubscribe: %v %q", r.Status, r.Text)
+		}
+		if !f.group.View().Graph.HasGroup("a", "billing") {
+			t.Error("the group is gone")
+		}
+		p.Identity.Name = "other" // the category alone is not reserved
+		c.result(topic, "subscribeAndGetPublisher", 0, subscribeParams(nil, p))
+	})
+}

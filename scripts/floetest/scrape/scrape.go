@@ -15,7 +15,7 @@ type Families map[string]*dto.MetricFamily
 func (s Families) CheckSums(t *testing.T) {
 	t.Helper()
 	for prefix, label := range map[string]string{
-		"floe_events": "face", "floe_subscriber": "subscriber", "floe_link": "target",
+		"floe_events": "face", "floe_subscriber": "subscriber", "floe_group": "group", "floe_link": "target",
 		"floe_messages": "", "floe_endpoint": "endpoint",
 	} {
 		offered, rest := s.sums(prefix+"_offered_total", label), map[string]float64{}

@@ -17,6 +17,8 @@ type FailedFile struct {
 	// Receiver is the identity of the subscriber, or the name of the link's target. It is empty if it is unknown.
 	Receiver string `json:"receiver"`
 	Link     bool   `json:"link,omitempty"`
+	// Group is set if the receiver is a durable queue group that still exists.
+	Group string `json:"group,omitempty"`
 	// Cause is "refused" or "too_large".
 	Cause  string `json:"cause"`
 	Events int    `json:"events"`

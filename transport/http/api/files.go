@@ -38,9 +38,9 @@ type ApplyFiles struct {
 	Files []File `json:"files"`
 	// Prune removes what the files do not name, of each kind that they contain.
 	Prune bool `json:"prune,omitempty"`
-	// Only limits Prune to these kinds: topics, links, meids, clusters, policies or grants.
+	// Only limits Prune to these kinds: topics, links, groups, meids, clusters, policies or grants.
 	Only []string `json:"only,omitempty"`
-	// Match limits Prune to the topics that match one of these NATS patterns, and to their outgoing links.
+	// Match limits Prune to the topics that match one of these NATS patterns, and to their outgoing links and groups.
 	Match []string `json:"match,omitempty"`
 	// AllowEmpty permits Prune although a file has no command.
 	AllowEmpty bool `json:"allow_empty,omitempty"`

@@ -77,7 +77,7 @@ type Reverted struct {
 	To uint64 `json:"to"`
 	// Seen is the index of the latest change to the graph or the routes.
 	Seen uint64 `json:"seen"`
-	// Graph lists the changes to topics and links, and the subscriptions that are restored with their topics.
+	// Graph lists the changes to topics, links and queue groups, and the subscriptions that are restored with their topics.
 	Graph   []Change `json:"graph"`
 	Removed []string `json:"removed"`
 	Added   []string `json:"added"`
@@ -109,6 +109,7 @@ type Restored struct {
 	Subscribers int `json:"subscribers"`
 	Routes      int `json:"routes"`
 	MEIDs       int `json:"meids"`
+	Groups      int `json:"groups,omitempty"`
 	// Access describes the tokens and grants. Older releases omit it.
 	Access *RestoredAccess `json:"access,omitempty"`
 	// Takeover describes the effect on the backup's clients. Older releases omit it.

@@ -46,12 +46,12 @@ type Queues struct {
 // Backlog describes the events queued for one receiver on one node.
 type Backlog struct {
 	Node string `json:"node"`
-	// Kind is subscriber, link, stream (floe sub, HTTP or NATS) or node (events for
+	// Kind is subscriber, group, link, stream (floe sub, HTTP or NATS) or node (events for
 	// the streams of another node).
 	Kind string `json:"kind"`
 	// Topic is the receiver's topic. It is the first topic for a stream, and empty for a node.
 	Topic string `json:"topic"`
-	// Receiver is a subscriber's identity, a link's target, a stream's number or a node's id.
+	// Receiver is a subscriber's identity, a group's name, a link's target, a stream's number or a node's id.
 	Receiver string `json:"receiver"`
 	// Name and Address identify the client of a stream, and Address also a subscriber or a link. They may be empty.
 	Name    string `json:"name,omitempty"`

@@ -78,6 +78,8 @@ type Subscriber struct {
 	Identity string `json:"identity"`
 	// Link is true if the entry is a link's target rather than a subscriber.
 	Link bool `json:"link"`
+	// Group is the name of the durable queue group that the entry stands for. Its identity is group/NAME.
+	Group string `json:"group,omitempty"`
 	// Proxy is the subscriber's Ice proxy, in string form.
 	Proxy string            `json:"proxy,omitempty"`
 	QoS   map[string]string `json:"qos,omitempty"`
@@ -137,6 +139,8 @@ type Applied struct {
 	AtRisk []Discarded `json:"at_risk,omitempty"`
 	// Gains lists the principals that gain access.
 	Gains []Gain `json:"gains,omitempty"`
+	// RaisesVersion is true if the change raises the cluster version; see [Plan].
+	RaisesVersion bool `json:"raises_version,omitempty"`
 	// Refusal is set in a dry run if the real apply would be refused because pruning widens access.
 	Refusal string `json:"refusal,omitempty"`
 	// Undo is an undo file that takes back this apply alone. It is set after a removal, if the request had the header

@@ -55,6 +55,8 @@ type TraceReceiver struct {
 	Topic string `json:"topic"`
 	// Identity is the subscriber's Ice identity. It is empty for a link that leaves the graph.
 	Identity string `json:"identity,omitempty"`
+	// Group is set if the receiver is a durable queue group.
+	Group string `json:"group,omitempty"`
 	// Figures holds the responding node's stats for this receiver.
 	*Figures
 }
@@ -130,6 +132,8 @@ type ReceiverOutcome struct {
 	Topic string `json:"topic"`
 	// Identity is the subscriber's Ice identity. It is empty for a link that leaves the graph.
 	Identity string `json:"identity,omitempty"`
+	// Group is set if the receiver is a durable queue group.
+	Group string `json:"group,omitempty"`
 	Outcome
 }
 

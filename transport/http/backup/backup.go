@@ -56,6 +56,8 @@ type Header struct {
 	Subscribers int `json:"subscribers"`
 	Routes      int `json:"routes"`
 	MEIDs       int `json:"meids"`
+	// Groups counts the durable queue groups, which are not among the Subscribers.
+	Groups int `json:"groups,omitempty"`
 	// Tokens and Grants are the numbers of access tokens and grants that the source cluster had. Access is true if the
 	// content includes them.
 	Tokens int  `json:"tokens,omitempty"`

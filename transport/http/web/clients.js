@@ -43,7 +43,7 @@ import { element, errorText, patch } from './view.js';
 const pageSize = 50, shownSubscriptions = 3, typingMillis = 250;
 
 /** @type {Record<string, string>} */
-const protocolNames = { nats: 'NATS', http: 'HTTP', ice: 'Ice', rmr: 'RMR' };
+const protocolNames = { nats: 'NATS', http: 'HTTP', ice: 'Ice', rmr: 'RMR', group: 'queue group' };
 
 export class Clients {
   /** The cursors of the pages up to the current one. The first page has none. */
@@ -135,17 +135,17 @@ export class Clients {
   /** @param {Client} c */
   #action(c) {
     if (c.kind === 'endpoint') return ''; // floe dials it, and would only dial again
-    const verb = c.kind === 'subscriber' ? 'Unsubscribe' : 'Disconnect';
-    const onclick = () => this.#remove(c, verb);
+    const [verb] = removal(c);
+    const onclick = () => this.#remove(c);
     return el('button', { type: 'button', class: 'small', 'data-key': `${c.id} ${c.since}`, onclick }, verb);
   }
 
   /**
-   * Disconnects a client. An Ice subscriber has no connection of its own, so it is unsubscribed.
+   * Disconnects a client. An Ice subscriber has no connection of its own, so it is unsubscribed. A queue group is removed.
    * @param {Client} c
-   * @param {string} verb
    */
-  async #remove(c, verb) {
+  async #remove(c) {
+    const [verb, done] = removal(c);
     const who = `“${short(c.name || c.id, 60)}”`;
     const question = `${verb} ${who} at ${plain(c.address)}?`;
     try {
@@ -153,17 +153,30 @@ export class Clients {
         const query = { topic: c.subscriptions[0], identity: c.name };
         if (!await confirmRemoval(question, '/v1/subscribers', query)) return;
         await call('DELETE', '/v1/subscribers', query);
+      } else if (c.kind === 'group') {
+        const query = { topic: c.subscriptions[0], name: c.name };
+        if (!await confirmRemoval(`${verb} the queue group ${who}?`, '/v1/groups', query)) return;
+        await call('DELETE', '/v1/groups', query);
       } else {
         if (!confirm(`${question} Its backlog is discarded.`)) return;
         await call('DELETE', '/v1/clients', { id: c.id });
       }
-      says(this.#said, `${c.kind === 'subscriber' ? 'Unsubscribed' : 'Disconnected'} ${who}.`);
+      says(this.#said, `${done} ${who}.`);
     } catch (error) {
       says(this.#said, plain(errorText(error)), true);
       this.#page.refused(error);
     }
     await this.refresh();
   }
+}
+
+/**
+ * Returns the verb for removing a client, and its past tense.
+ * @param {Client} c
+ */
+function removal(c) {
+  if (c.kind === 'group') return ['Remove', 'Removed'];
+  return c.kind === 'subscriber' ? ['Unsubscribe', 'Unsubscribed'] : ['Disconnect', 'Disconnected'];
 }
 
 /**
@@ -204,9 +217,9 @@ function cells(c) {
       number(whole(c.dropped), c.dropped ? 'bad' : '')];
   return [
     el('div', {}, called(c.name || c.id), el('p', { class: 'note' }, about && short(about, 60))),
-    number((protocolNames[c.protocol] ?? c.protocol) + (c.kind === 'connection' ? '' : ` ${c.kind}`)),
+    number((protocolNames[c.protocol] ?? c.protocol) + (c.kind === 'connection' || c.kind === 'group' ? '' : ` ${c.kind}`)),
     c.node && plain(c.node), c.address && plain(c.address),
-    c.principal ? plain(c.principal) : number('anonymous', 'dim'),
+    c.principal ? plain(c.principal) : number(c.kind === 'group' ? '' : 'anonymous', 'dim'),
     subscriptions(c), ...counters,
     number(c.since ? lasting(Math.max(0, Math.round((Date.now() - Date.parse(c.since)) / 1000))) : ''),
   ];

@@ -9,7 +9,7 @@ import { plain, plural } from './dom.js';
  * @typedef {{events: number, durable?: boolean, uncounted_nodes?: string[]}} Discarded
  * @typedef {{topic: string, subscribers?: string[], links?: string[], connected?: number, discarded?: Discarded}} Loss
  * @typedef {{losses?: Loss[], warnings?: string[]}} Plan
- * @typedef {{op: string, from: string, to: string}} Change
+ * @typedef {{op: string, from: string, to: string, group?: string}} Change
  */
 
 /**
@@ -31,6 +31,12 @@ export function consequences(plan) {
 }
 
 /**
+ * Describes a queue group that is added or removed.
+ * @param {Change} c
+ */
+export const groupLine = (c) => `${c.op === 'subscribe' ? '+' : '−'} queue group “${plain(c.group ?? '')}” of “${plain(c.from)}”`;
+
+/**
  * Asks a question about a DELETE request, and shows its plan. It throws if the node refuses the plan.
  * @param {string} question
  * @param {string} path
@@ -42,5 +48,5 @@ export async function confirmRemoval(question, path, query) {
   const changes = data.changes ?? [];
   const links = changes.filter((c) => c.op === 'unlink').map((c) => `− link “${plain(c.from)}” to “${plain(c.to)}”`);
   // A browser cuts a long question short, so the links come after the losses and warnings.
-  return confirm([question, ...consequences(data), ...links].join('\n'));
+  return confirm([question, ...changes.filter((c) => c.group).map(groupLine), ...consequences(data), ...links].join('\n'));
 }

@@ -5,7 +5,7 @@ import { call } from './api.js';
 import { byID, el, fill, plain, plural } from './dom.js';
 import { says } from './change.js';
 import { changes } from './load.js';
-import { consequences } from './plan.js';
+import { consequences, groupLine } from './plan.js';
 
 export function revertForm(page) {
   const form = byID('revert'), { to, compare, revert } = form.elements, said = form.querySelector('.said');
@@ -63,6 +63,7 @@ export function offer(index) {
 function graph(all) {
   const link = (c) => `“${plain(c.from)}” to “${plain(c.to)}”`;
   return all.map((c) => {
+    if (c.group) return [c.op === 'subscribe' ? 'ins' : 'del', groupLine(c)];
     switch (c.op) {
       case 'create': return ['ins', `+ topic “${plain(c.from)}”`];
       case 'destroy': return ['del', `− topic “${plain(c.from)}”`];

@@ -175,10 +175,10 @@ export class Topics {
       el('div', { class: 'bar' }, el('h3', {}, 'Subscribers ', el('span', { class: 'count' }, countText(this.clients))),
         this.clients.total && name ? el('a', { href: '#clients/' + encodeURIComponent(name) }, 'Show in Clients') : null),
       ...missingNotes(this.clients),
-      ...this.clients.clients.filter((c) => c.kind !== 'subscriber').map(clientItem),
+      ...this.clients.clients.filter((c) => c.kind !== 'subscriber' && c.kind !== 'group').map(clientItem),
       this.clients.next ? el('p', { class: 'note' }, 'Those with the largest backlogs are shown.') : null,
       subscribers.length > shownMost ? el('p', { class: 'note' }, `${shownMost} are shown, those with problems first.`) : null,
-      ...worst(subscribers).map((s) => subscriber(s, this.clients.clients.find((c) => c.kind === 'subscriber' && c.name === s.identity), this.page.status?.node)),
+      ...worst(subscribers).map((s) => subscriber(s, this.clients.clients.find((c) => standsFor(c, s)), this.page.status?.node)),
       el('h3', {}, 'Links to ', el('span', { class: 'count' }, whole(out.length))),
       few(out),
       ...out.slice(0, shownMost).map((l, i) => this.link(l, links[i])),
@@ -213,11 +213,13 @@ function worst(subscribers) {
 
 const dropped = (s) => Object.values(s.dropped ?? {}).reduce((a, b) => a + b, 0);
 
-// subscriber shows an Ice subscriber. client, if known, has its counters for the whole cluster.
+const standsFor = (client, s) => client.kind === (s.group ? 'group' : 'subscriber') && client.name === (s.group ?? s.identity);
+
+// subscriber shows an Ice subscriber or a queue group. client, if known, has its counters for the whole cluster.
 function subscriber(s, client, node) {
   const qos = Object.entries(s.qos ?? {});
   return el('div', { class: 'item' },
-    el('p', {}, called(s.identity), el('span', { class: 'tag' }, 'Ice')),
+    el('p', {}, called(s.group ?? s.identity), el('span', { class: 'tag' }, s.group ? 'queue group' : 'Ice')),
     s.proxy ? el('p', { class: 'note' }, called(s.proxy)) : null,
     qos.length ? el('p', { class: 'note' }, 'QoS: ', qos.map(([k, v]) => plain(k) + '=' + plain(v)).join(', ')) : null,
     client && !client.counters_hidden ? el('p', { class: 'note' }, `${whole(client.delivered)} delivered by all nodes, backlog ${whole(client.backlog)}`) : null,
@@ -229,7 +231,7 @@ function state(s, node = '') {
   const lost = Object.entries(s.dropped ?? {}).map(([why, n]) => `${whole(n)} ${why.replaceAll('_', ' ')}`);
   const waits = s.queued ? ` (${bytes(s.queued_bytes)}${s.spooled_bytes ? `, ${bytes(s.spooled_bytes)} of it on disk` : ''}, the oldest for ${lasting(s.oldest_seconds)})` : '';
   return el('div', {},
-    el('p', {}, `At ${plain(node)}: `, el('span', { class: 'state ' + s.state }, s.state === 'retrying' ? 'can’t be reached, retrying' : s.state), ` ${whole(s.delivered)} delivered, ${whole(s.queued)} queued${waits}`),
+    el('p', {}, `At ${plain(node)}: `, el('span', { class: 'state ' + s.state }, s.state === 'retrying' && !s.group ? 'can’t be reached, retrying' : s.state), ` ${whole(s.delivered)} delivered, ${whole(s.queued)} queued${waits}`),
     lost.length ? el('p', { class: 'warn' }, 'Dropped: ' + lost.join(', ')) : null,
     s.last_error ? el('p', { class: s.state === 'retrying' ? 'bad' : 'note' }, `Last error, ${when(s.last_failure)}: `, called(s.last_error)) : null);
 }
@@ -241,7 +243,7 @@ function policyNote(p) {
   if (!p) return null;
   const time = (s) => s % 3600 === 0 ? `${s / 3600} h` : s % 60 === 0 ? `${s / 60} min` : `${s} s`;
   return el('p', { class: 'note' },
-    p.durable ? `Durable: delivered at least once to Ice subscribers and links, but not to NATS or HTTP subscribers. An unreachable subscriber is kept for ${time(p.keep_seconds)}. ` : '',
+    p.durable ? `Durable: delivered at least once to Ice subscribers, declared queue groups and links, but not to other NATS or HTTP subscribers. An unreachable Ice subscriber is kept for ${time(p.keep_seconds)}. ` : '',
     p.retry_seconds ? `A failed event is repeated for ${time(p.retry_seconds)}, and then set aside. ` : '',
     p.max_age_seconds ? `Events expire after ${time(p.max_age_seconds)}.` : '');
 }

@@ -66,6 +66,10 @@ func subscribers(graph *topics.Graph, t *topics.Topic, stats delivery.TopicStats
 	}
 	var all []sample
 	for _, sub := range t.Subscriptions {
+		if sub.Group != "" { // it has an identity, but no proxy
+			all = append(all, subscriber(proto.NewProxy(proto.Identity(sub.Identity)), receivers[sub.Serial]))
+			continue
+		}
 		d := proto.NewDecoder(sub.Proxy, proto.Encoding11)
 		s := subscriber(d.Proxy(), receivers[sub.Serial])
 		for _, qos := range sub.QoS {

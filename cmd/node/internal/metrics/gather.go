@@ -50,6 +50,7 @@ type Snapshot struct {
 	HeldDropped   uint64 // events that waited in vain for the node's start
 	Budget        delivery.BudgetStats
 	Native        native.Stats
+	Workers       func(topic, group string) int // of a durable queue group
 	Messages      relay.Stats
 	Apps          []manager.AppStatus
 	View          *fsm.View
@@ -86,7 +87,7 @@ func (g *gatherer) Collect(out chan<- prometheus.Metric) {
 	s.findings(now.Findings)
 	s.events(now.Events, now.HeldDropped)
 	s.topics(now.Events, now.View)
-	s.receivers(now.Events, now.View)
+	s.receivers(now.Events, now.View, now.Workers)
 	s.links(now.Events, now.View)
 	s.native(now.Native)
 	s.budget(now.Budget)

@@ -12,8 +12,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// maxReceivers limits the subscribers and links that get their own series. Those with the most queued or dropped events
-// are chosen, and the rest are summed under empty labels.
+// maxReceivers limits the subscribers, groups and links that get their own series. Those with the most queued or dropped
+// events are chosen, and the rest are summed under empty labels.
 const maxReceivers = 1000
 
 // receiverFamilies holds the metrics of one kind of receiver.
@@ -24,6 +24,9 @@ type receiverFamilies struct {
 var (
 	subscriberFamilies = newReceiverFamilies("subscriber", "a subscriber", "subscriber")
 	linkFamilies       = newReceiverFamilies("link", "a link that leaves the cluster", "target")
+	groupFamilies      = newReceiverFamilies("group", "a durable queue group", "group")
+
+	groupWorkers = gauge("floe_group_workers", "Members of a durable queue group, on all nodes that this one hears from.", "topic", "group")
 )
 
 func newReceiverFamilies(kind, what, label string) receiverFamilies {
@@ -74,16 +77,18 @@ func (a *sums) add(r *delivery.ReceiverStats) {
 	a.states[r.State]++
 }
 
-// receivers exports the counters of subscribers and of links that leave the cluster. For each, offered = delivered +
-// dropped + queued.
-func (s samples) receivers(stats delivery.Stats, v *fsm.View) {
+// receivers exports the counters of subscribers, queue groups and links that leave the cluster. For each, offered =
+// delivered + dropped + queued.
+func (s samples) receivers(stats delivery.Stats, v *fsm.View, workers func(topic, group string) int) {
 	all := receiversOf(stats, v)
 	slices.SortFunc(all, byTrouble)
-	subscribers, links := map[receiverName]*sums{}, map[receiverName]*sums{}
+	subscribers, groups, links := map[receiverName]*sums{}, map[receiverName]*sums{}, map[receiverName]*sums{}
 	for i, r := range all {
 		by, name := subscribers, receiverName{}
 		if r.stats.Link {
 			by = links
+		} else if r.stats.Group != "" {
+			by = groups
 		}
 		if i < maxReceivers {
 			name = receiverName{r.topic.Name, r.name(v)}
@@ -95,6 +100,12 @@ func (s samples) receivers(stats delivery.Stats, v *fsm.View) {
 	}
 	s.sums(subscriberFamilies, subscribers)
 	s.sums(linkFamilies, links)
+	s.sums(groupFamilies, groups)
+	for name := range groups {
+		if name != (receiverName{}) {
+			s.put(groupWorkers, float64(workers(name.topic, name.receiver)), name.topic, name.receiver)
+		}
+	}
 }
 
 func receiversOf(stats delivery.Stats, v *fsm.View) []receiver {
@@ -111,7 +122,7 @@ func receiversOf(stats delivery.Stats, v *fsm.View) []receiver {
 	return all
 }
 
-// name returns the subscriber's identity, or the link's target as `floe links` shows it.
+// name returns the subscriber's identity, the group's name, or the link's target as `floe links` shows it.
 func (r receiver) name(v *fsm.View) string {
 	if r.stats.Link {
 		links := v.Graph.ByID(r.topic.ID).Links
@@ -121,7 +132,7 @@ func (r receiver) name(v *fsm.View) string {
 			return target
 		}
 	}
-	return proto.Identity(r.stats.Identity).String()
+	return cmp.Or(r.stats.Group, proto.Identity(r.stats.Identity).String())
 }
 
 func (s samples) sums(f receiverFamilies, by map[receiverName]*sums) {

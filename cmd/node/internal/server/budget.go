@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -15,6 +16,7 @@ import (
 	"floe/cluster/datadir"
 	"floe/cluster/logstore"
 	"floe/fsm"
+	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/ice/client"
@@ -113,6 +115,11 @@ func (n *Node) queues() *api.Queues {
 		out.Backlogs[i] = api.Backlog{
 			Node: n.cluster.ID(), Kind: b.Kind, Topic: b.Topic, Receiver: b.Name, Name: b.Client, Address: b.Address,
 			Events: b.Events, Bytes: b.Bytes, SpooledBytes: b.SpooledBytes, OldestSeconds: b.Age.Seconds(),
+		}
+		name, prefixed := strings.CutPrefix(b.Name, topics.GroupCategory+"/")
+		if prefixed && b.Kind == "subscriber" && n.cluster.View().Graph.HasGroup(b.Topic, name) {
+			out.Backlogs[i].Kind = "group"
+			out.Backlogs[i].Receiver = name
 		}
 	}
 	return out

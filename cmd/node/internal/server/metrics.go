@@ -18,7 +18,8 @@ import (
 func (n *Node) metricsSnapshot() metrics.Snapshot {
 	return metrics.Snapshot{
 		Node: n.cluster.ID(), Version: n.options.Version, Findings: n.findings(),
-		Budget: n.budget.Stats(), Events: n.hub.Stats(), Native: n.native.Stats(), Messages: n.relay.Stats(),
+		Budget: n.budget.Stats(), Events: n.hub.Stats(), Workers: n.native.Workers,
+		Native: n.native.Stats(), Messages: n.relay.Stats(),
 		Apps: n.manager.ExpectedApps(), View: n.cluster.View(), Cluster: n.cluster.Figures(), LeaderStatus: n.leaderStatus(),
 		Listeners: n.listenerStats(), Refused: n.ice.Refused(), NotAllowed: n.sockets.gate.counts(),
 		Errors: n.http.Stats().Errors, NBI: n.nbi.Stats(), Certificates: n.certificateExpiries(),

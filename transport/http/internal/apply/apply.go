@@ -68,8 +68,8 @@ func checkApply(req api.ApplyFiles) error {
 	if unknown := linesNotIn(pruneKinds, req.Only); len(unknown) > 0 {
 		return errorf(api.BadRequest, "cannot prune %.100q; the kinds are %s", unknown[0], strings.Join(pruneKinds, ", "))
 	}
-	if other := linesNotIn([]string{kindTopics, kindLinks}, req.Only); len(req.Match) > 0 && len(other) > 0 {
-		return errorf(api.BadRequest, "a pattern selects topics and links, not %s", other[0])
+	if other := linesNotIn(matchedKinds, req.Only); len(req.Match) > 0 && len(other) > 0 {
+		return errorf(api.BadRequest, "a pattern selects topics, links and groups, not %s", other[0])
 	}
 	for _, pattern := range req.Match {
 		if !subject.ValidPattern(pattern) {

@@ -51,5 +51,11 @@ func Check(req api.ApplyFiles, wireError func(error) *api.Error) (Summary, error
 			}
 		}
 	}
+	for _, g := range desired.groups {
+		if !desired.named[g.Topic] && !required[g.Topic] {
+			required[g.Topic] = true
+			summary.Required = append(summary.Required, g.Topic)
+		}
+	}
 	return summary, nil
 }

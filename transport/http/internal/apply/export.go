@@ -21,6 +21,7 @@ const maxGraphFile = 1 << 20
 // Export returns the configuration as files that depend on nothing else, such as ids or the order of creation.
 func Export(v *fsm.View, withGrants bool) api.Export {
 	out := exportGraph(v)
+	out.Files = append(out.Files, exportGroups(v)...)
 	if v.Partial() {
 		out.Warnings = append(out.Warnings, "with a grant, the export has only the topics and links that it lets you see")
 		return out

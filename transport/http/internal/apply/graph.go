@@ -22,28 +22,52 @@ type graphPlan struct {
 	kept    map[uint64]bool // the serials of the links that they name
 }
 
-// graph adds missing topics and links, updates costs that differ, and prunes. It returns the ops of each file, and the
-// removals. A file also creates the topics that it links and a later file declares.
-func (p *applyPlan) graph(d *desired) (files [][]fsm.Op, removals []fsm.Op, err error) {
+// graphOps holds the ops that change the graph.
+type graphOps struct {
+	files         [][]fsm.Op // the topics and links of each file
+	removals      []fsm.Op   // of topics and links
+	addedGroups   []fsm.Op
+	droppedGroups []fsm.Op
+}
+
+// graph adds missing topics, links and queue groups, updates costs that differ, and prunes. A file also creates the topics
+// that it links and a later file declares.
+func (p *applyPlan) graph(d *desired) (ops graphOps, err error) {
 	g := &graphPlan{applyPlan: p, desired: d, named: map[string]bool{}, kept: map[uint64]bool{}}
 	names, links := d.topics, d.links
 	for _, f := range d.scripts {
-		for g.ops = nil; len(names) > 0 && names[0].file == f; names = names[1:] {
+		for ; len(names) > 0 && names[0].file == f; names = names[1:] {
 			g.topic(names[0].name)
 		}
 		for ; len(links) > 0 && links[0].file == f; links = links[1:] {
 			if err := g.link(links[0].req); errors.As(err, new(*access.Denial)) {
-				return nil, nil, err
+				return ops, err
 			} else if err != nil {
-				return nil, nil, links[0].error(err)
+				return ops, links[0].error(err)
 			}
 		}
-		files = append(files, g.ops)
+		ops.files = append(ops.files, g.takeOps())
 	}
-	if g.ops = nil; p.req.Prune && d.hasGraph {
+	if err := g.addGroups(); err != nil {
+		return ops, err
+	}
+	ops.addedGroups = g.takeOps()
+	if p.req.Prune && d.hasGraph {
 		g.prune()
 	}
-	return files, g.ops, nil
+	ops.removals = g.takeOps()
+	if p.req.Prune {
+		g.dropGroups()
+	}
+	ops.droppedGroups = g.takeOps()
+	return ops, nil
+}
+
+// takeOps returns the ops that were planned since its last call.
+func (g *graphPlan) takeOps() []fsm.Op {
+	ops := g.ops
+	g.ops = nil
+	return ops
 }
 
 func (g *graphPlan) step(c api.Change, op fsm.Op) {

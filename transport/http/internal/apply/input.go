@@ -15,6 +15,7 @@ import (
 type desired struct {
 	desiredGraph
 	desiredSettings
+	desiredGroups
 	// hasGraph is true if the files describe the graph, so that it can be pruned.
 	hasGraph   bool
 	scripts    []*inputFile
@@ -118,6 +119,8 @@ func (d *desired) addEmpty(f *inputFile) {
 		d.clusters = orEmpty(d.clusters)
 	case name == "policies.txt":
 		d.policies = orEmpty(d.policies)
+	case name == "groups.txt":
+		_ = d.addGroup(place{}, []string{"none"}) // cannot fail
 	case name == "access.txt":
 		d.grants = orEmpty(d.grants)
 	case name == "meids.txt":
@@ -143,11 +146,13 @@ func (d *desired) add(at place, c script.Command) (err error) {
 		err = d.addCluster(at, words[1:])
 	case "policy":
 		err = d.addPolicy(at, words[1:])
+	case "group":
+		err = d.addGroup(at, words[1:])
 	case "access":
 		err = d.addAccess(at, words[1:])
 	default:
 		err = fmt.Errorf("%.100q is not allowed in a graph script, which holds create and link commands, "+
-			"or clusters, policy and access%s", words[0], commentHint(words[0]))
+			"or clusters, policy, group and access%s", words[0], commentHint(words[0]))
 	}
 	if err != nil {
 		return lineError(at.line, err.Error())

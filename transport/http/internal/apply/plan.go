@@ -24,13 +24,17 @@ import (
 const (
 	kindTopics   = "topics"
 	kindLinks    = "links"
+	kindGroups   = "groups"
 	kindMEIDs    = "meids"
 	kindClusters = "clusters"
 	kindPolicies = "policies"
 	kindGrants   = "grants"
 )
 
-var pruneKinds = []string{kindTopics, kindLinks, kindMEIDs, kindClusters, kindPolicies, kindGrants}
+var pruneKinds = []string{kindTopics, kindLinks, kindMEIDs, kindClusters, kindPolicies, kindGrants, kindGroups}
+
+// matchedKinds are the kinds that a pattern of topics can select.
+var matchedKinds = []string{kindTopics, kindLinks, kindGroups}
 
 const (
 	// maxWarnings limits the warnings about scripts.
@@ -60,6 +64,8 @@ type applyPlan struct {
 	pruned    map[string]int      // by kind
 	groups    [][]fsm.Op          // all ops but the routes; each group must be atomic
 	routes    *fsm.ChangeRoutes
+	// postponed holds the ops of an undo file that would leave a queue group without a durable policy in their place.
+	postponed []postponedOp
 	// routesFirst is set if the routes decide whether a topic can be destroyed. Otherwise they follow their topics.
 	routesFirst bool
 
@@ -75,13 +81,13 @@ func (p *applyPlan) warn(format string, args ...any) {
 }
 
 // prunes reports whether something that the files do not name is removed, and if so counts it. topic is a topic's
-// name, or the source of a link.
+// name, the source of a link, or the topic of a queue group.
 func (p *applyPlan) prunes(kind, topic string) bool {
 	if !p.req.Prune || len(p.req.Only) > 0 && !slices.Contains(p.req.Only, kind) {
 		return false
 	}
 	if len(p.req.Match) > 0 {
-		name, inGraph := subject.Append(nil, topic), kind == kindTopics || kind == kindLinks
+		name, inGraph := subject.Append(nil, topic), slices.Contains(matchedKinds, kind)
 		if !inGraph || !slices.ContainsFunc(p.req.Match, func(pattern string) bool { return subject.Matches(pattern, name) }) {
 			return false
 		}
@@ -92,7 +98,7 @@ func (p *applyPlan) prunes(kind, topic string) bool {
 
 // removes reports whether the described plan takes anything away.
 func (p *applyPlan) removes() bool {
-	isRemoval := func(c api.Change) bool { return c.Op == "destroy" || c.Op == "unlink" }
+	isRemoval := func(c api.Change) bool { return c.Op == "destroy" || c.Op == "unlink" || c.Op == "unsubscribe" }
 	return len(p.out.Removed) > 0 || slices.ContainsFunc(p.out.Changes, isRemoval)
 }
 
@@ -105,12 +111,14 @@ func (p *applyPlan) compare(d *desired, routeOptions func(*fsm.View) routing.Opt
 	if err != nil {
 		return err
 	}
-	files, removals, err := p.graph(d)
+	ops, err := p.graph(d)
 	if err != nil {
 		return err
 	}
-	// Removals come first, so that a script can replace the links of a topic that is at the limit.
-	p.groups = slices.Concat([][]fsm.Op{first}, slices.Collect(slices.Chunk(removals, 1000)), files, [][]fsm.Op{last})
+	// Removals come first, so that a script can replace the links of a topic that is at the limit. A queue
+	// group goes before its durable policy, and comes after it.
+	p.groups = slices.Concat([][]fsm.Op{ops.droppedGroups, first}, slices.Collect(slices.Chunk(ops.removals, 1000)), ops.files,
+		[][]fsm.Op{ops.addedGroups, last})
 	if len(d.scripts) == 1 {
 		p.groups = [][]fsm.Op{slices.Concat(p.groups...)}
 	}
@@ -216,6 +224,7 @@ func (p *applyPlan) transition() plan.Transition {
 // file names that. A dry run only notes the refusal, so that it can still show the diff.
 func (p *applyPlan) report(harm api.Plan) error {
 	p.out.Losses, p.out.AtRisk, p.out.Gains = harm.Losses, harm.AtRisk, harm.Gains
+	p.out.RaisesVersion = harm.RaisesVersion
 	p.out.Warnings = append(p.out.Warnings, harm.Warnings[:min(len(harm.Warnings), maxWarnings)]...)
 	if p.pruned[kindGrants] == 0 || p.req.AllowWidening {
 		return nil

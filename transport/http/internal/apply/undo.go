@@ -99,10 +99,10 @@ func (s Simulation) undoOps(p *access.Permissions) []fsm.Op {
 	return nil
 }
 
-// mayReplace reports whether an op can do more than add a topic or a link.
+// mayReplace reports whether an op can do more than add a topic, a link or a queue group.
 func mayReplace(op fsm.Op) bool {
 	switch o := op.(type) {
-	case fsm.CreateTopic:
+	case fsm.CreateTopic, fsm.AddGroup:
 		return false
 	case fsm.Link:
 		return o.Replace
@@ -139,7 +139,7 @@ func (s Simulation) OfferUndo(receipt string, p *access.Permissions) error {
 // restores reports whether an op of an undo brings something back. If none does, the change only adds.
 func restores(op fsm.Op) bool {
 	switch o := op.(type) {
-	case fsm.DestroyTopic, fsm.Unlink, fsm.DropCluster, fsm.DropPolicy:
+	case fsm.DestroyTopic, fsm.Unlink, fsm.DropCluster, fsm.DropPolicy, fsm.DropGroup:
 		return false
 	case fsm.ChangeAccess:
 		return len(o.Set) > 0
@@ -235,7 +235,7 @@ func parseUndo(text string) (*undoFile, error) {
 		case fsm.StageRoutes:
 			u.routes = append(u.routes, o.Blocks...)
 			continue
-		case fsm.CreateTopic, fsm.DestroyTopic, fsm.Link, fsm.Unlink, fsm.Subscribe:
+		case fsm.CreateTopic, fsm.DestroyTopic, fsm.Link, fsm.Unlink, fsm.Subscribe, fsm.AddGroup, fsm.DropGroup:
 		default:
 			if !isSetting(o) {
 				return nil, lineError(line, "an undo file cannot hold this kind of change")

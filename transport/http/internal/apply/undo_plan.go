@@ -28,7 +28,26 @@ func (p *applyPlan) undo(u *undoFile) error {
 		v = next
 		ops = ops[n:]
 	}
-	return nil
+	return p.undoPostponed(v, u)
+}
+
+type postponedOp struct {
+	op      fsm.Op
+	refusal error
+}
+
+// undoPostponed tries the postponed ops again, because the file may since have removed the group or restored another policy.
+func (p *applyPlan) undoPostponed(v *fsm.View, u *undoFile) error {
+	var ops []fsm.Op
+	for _, first := range p.postponed {
+		ops = append(ops, first.op)
+	}
+	p.postponed = nil
+	_, err := p.undoEach(v, u, ops)
+	for _, second := range p.postponed {
+		p.warn("not undone: %v", second.refusal)
+	}
+	return err
 }
 
 // undoEach tries ops on v one at a time, plans those that have an effect, and returns the state after them.
@@ -56,6 +75,8 @@ func (p *applyPlan) undoEach(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View,
 			}
 		case refused == nil:
 			return nil, err
+		case refused.Kind == fsm.ErrGroup:
+			p.postponed = append(p.postponed, postponedOp{op, err})
 		case refused.Kind == fsm.ErrDenied, refused.Kind == fsm.ErrInUse, refused.Kind == topics.ErrNoTopic && restores(op):
 			p.warn("not undone: %v", err)
 		case !slices.Contains(alreadyDone, refused.Kind):
@@ -80,6 +101,7 @@ func settingsDiffer(a, b *fsm.View) bool {
 // alreadyDone lists the refusals of an op whose effect is there already.
 var alreadyDone = []topics.Kind{
 	topics.ErrExists, topics.ErrNoTopic, topics.ErrNoLink, topics.ErrSubscribed, fsm.ErrNoCluster, fsm.ErrNoPolicy,
+	fsm.ErrNoGroup,
 }
 
 // admit checks an op of an undo file, which the caller may have written, and replaces the fields that a node must set.

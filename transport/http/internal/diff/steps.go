@@ -28,6 +28,10 @@ func Steps(v *fsm.View, ops ...fsm.Op) []api.Change {
 			steps = append(steps, api.Change{Op: "subscribe", From: o.Topic, To: proto.Identity(o.Subscription.Identity).String()})
 		case fsm.Unsubscribe:
 			steps = append(steps, api.Change{Op: "unsubscribe", From: o.Topic, To: proto.Identity(o.Identity).String()})
+		case fsm.AddGroup:
+			steps = append(steps, plan.GroupChange("subscribe", o.Topic, o.Name))
+		case fsm.DropGroup:
+			steps = append(steps, plan.GroupChange("unsubscribe", o.Topic, o.Name))
 		case fsm.Batch:
 			steps = append(steps, Steps(v, o.Ops...)...)
 		}

@@ -16,7 +16,7 @@ import (
 )
 
 // RaiseWarning is the warning for a change that brings a cluster its first durable queue group.
-const RaiseWarning = "the first queue group raises the cluster version to 10, after which no node can go back to v0.9.0"
+const RaiseWarning = "this raises the cluster version to 10, which queue groups need; no node can then go back to v0.9.0"
 
 // Transition is a change of the state. Only Before and After are required.
 type Transition struct {
@@ -49,6 +49,10 @@ func (t Transition) Plan(ctx context.Context) api.Plan {
 // Harm is like Plan, but omits Changes.
 func (t Transition) Harm(ctx context.Context) api.Plan {
 	p := api.Plan{Losses: t.Losses(ctx), AtRisk: t.atRisk(ctx)}
+	p.RaisesVersion = t.Before.Version < fsm.Version10 && t.After.Version >= fsm.Version10
+	if p.RaisesVersion {
+		p.Warnings = append(p.Warnings, RaiseWarning)
+	}
 	if ctx.Err() != nil {
 		p.Warnings = append(p.Warnings, "there was no time to count all queued events; try a longer --timeout")
 	}
@@ -58,10 +62,6 @@ func (t Transition) Harm(ctx context.Context) api.Plan {
 	}
 	for _, d := range p.AtRisk {
 		p.Warnings = append(p.Warnings, riskWarning(d))
-	}
-	p.RaisesVersion = t.Before.Version < fsm.Version10 && t.After.Version >= fsm.Version10
-	if p.RaisesVersion {
-		p.Warnings = append(p.Warnings, RaiseWarning)
 	}
 	p.Warnings = slices.Concat(p.Warnings, t.policyWarnings(), t.linkWarnings())
 	return p

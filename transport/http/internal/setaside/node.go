@@ -89,6 +89,10 @@ func (n *Node) describe(f failed.File, a address) api.FailedFile {
 	}
 	if a.Link != nil && a.Topic != nil {
 		out.Receiver = n.linkName(*a.Topic, *a.Link)
+	} else if id, err := proto.ParseIdentity(out.Receiver); err == nil && a.Topic != nil {
+		if s := n.View().Graph.FindSubscription(*a.Topic, topics.Identity(id)); s != nil {
+			out.Group = s.Group
+		}
 	}
 	return out
 }

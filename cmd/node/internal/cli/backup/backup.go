@@ -79,7 +79,7 @@ func runBackup(ctx context.Context, s *command.Session, c *command.Call) error {
 
 func printBackupContent(s *command.Session, h backup.Header) {
 	s.Linef("cluster %s at index %d, digest %s", h.ClusterID, h.Index, h.Digest)
-	s.Linef("%s", contentText(h.Topics, h.Links, h.Subscribers, h.Routes, h.MEIDs))
+	s.Linef("%s", contentText(h.Topics, h.Links, h.Subscribers, h.Groups, h.Routes, h.MEIDs))
 	if h.Access {
 		s.Linef("%s, which floe restore --with-access restores", accessText(h.Tokens, h.Grants))
 	} else if h.Tokens+h.Grants > 0 {
@@ -174,8 +174,11 @@ func accessText(tokens, grants int) string {
 	return api.Plural(tokens, "token") + " and " + api.Plural(grants, "grant")
 }
 
-func contentText(topics, links, subscribers, routes, meids int) string {
-	return strings.Join([]string{api.Plural(topics, "topic"), api.Plural(links, "link"),
-		api.Plural(subscribers, "subscriber"),
-		api.Plural(routes, "route"), api.Plural(meids, "MEID")}, ", ")
+func contentText(topics, links, subscribers, groups, routes, meids int) string {
+	parts := []string{api.Plural(topics, "topic"), api.Plural(links, "link"), api.Plural(subscribers, "subscriber"),
+		api.Plural(routes, "route"), api.Plural(meids, "MEID")}
+	if groups > 0 {
+		parts = append(parts, api.Plural(groups, "queue group"))
+	}
+	return strings.Join(parts, ", ")
 }

@@ -110,7 +110,7 @@ func (f backupFile) open() io.Reader { return bytes.NewReader(f.data) }
 
 func printRestored(s *command.Session, c *command.Call, r restoreResult) {
 	s.Linef("restored from cluster %s at index %d into %s", r.From, r.FromIndex, cmp.Or(c.Text("data"), "cluster "+r.ClusterID))
-	s.Linef("%s", contentText(r.Topics, r.Links, r.Subscribers, r.Routes, r.MEIDs))
+	s.Linef("%s", contentText(r.Topics, r.Links, r.Subscribers, r.Groups, r.Routes, r.MEIDs))
 	s.Linef("digest %s", r.Digest)
 	if a := r.Access; c.Bool("with-access") && a != nil {
 		s.Linef("restored %s", accessText(a.Tokens, a.Grants))

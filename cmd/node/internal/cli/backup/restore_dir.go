@@ -88,10 +88,10 @@ func restoreIntoDir(ctx context.Context, s *command.Session, c *command.Call, fi
 	if err := s.RunFlow(c, command.Flow{Plan: plan, AlwaysPlans: true, Commit: commit}); err != nil {
 		return restoreResult{}, err
 	}
-	links, subscribers := state.Graph.Totals()
+	links, subscribers, groups := totals(state)
 	return restoreResult{Saved: saved, restricted: restrictsAccess(state), Restored: api.Restored{
 		From: h.ClusterID, FromIndex: h.Index, Index: state.Index, Digest: state.Digest().String(),
-		Topics: h.Topics, Links: links, Subscribers: subscribers, Routes: h.Routes, MEIDs: h.MEIDs,
+		Topics: h.Topics, Links: links, Subscribers: subscribers, Groups: groups, Routes: h.Routes, MEIDs: h.MEIDs,
 		Access: accessInDir(c, old, content, state), Takeover: takeover,
 	}}, nil
 }

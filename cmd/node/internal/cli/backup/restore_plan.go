@@ -64,7 +64,7 @@ func restoreIntoNew(ctx context.Context, s *command.Session, c *command.Call, fi
 		}
 		return restorePreview(c, planned, command.AskIf(planned.NeedsConsent()), func(s *command.Session) {
 			h := file.header
-			console.Fprintf(s.Out, "backup: %s\n", contentText(h.Topics, h.Links, h.Subscribers, h.Routes, h.MEIDs))
+			console.Fprintf(s.Out, "backup: %s\n", contentText(h.Topics, h.Links, h.Subscribers, h.Groups, h.Routes, h.MEIDs))
 			s.PrintWarnings(planned.Warnings)
 		}), err
 	}
@@ -76,7 +76,8 @@ func restoreIntoNew(ctx context.Context, s *command.Session, c *command.Call, fi
 		}
 		return err
 	}
-	err = s.RunFlow(c, command.Flow{Plan: plan, AlwaysPlans: c.Bool("with-access"), Commit: commit})
+	mayWarn := c.Bool("with-access") || file.header.ClusterVersion > fsm.AutomaticVersion
+	err = s.RunFlow(c, command.Flow{Plan: plan, AlwaysPlans: mayWarn, Commit: commit})
 	return restored, err
 }
 
@@ -110,6 +111,13 @@ func printReplaced(s *command.Session, old, next *fsm.View, plan api.Plan) {
 	list("topics", names)
 	list("links, with their backlogs", links)
 	list("subscribers, with their backlogs", subscribers)
+	var groups []string
+	for _, c := range plan.Changes {
+		if c.Group != "" && c.Op == "unsubscribe" {
+			groups = append(groups, c.Group+" of "+c.From)
+		}
+	}
+	list("queue groups, with their backlogs", groups)
 	var backlogs []string
 	for _, l := range plan.Losses {
 		if l.Discarded != nil {
@@ -147,8 +155,17 @@ func removedBy(plan api.Plan) (names, links, subscribers []string) {
 }
 
 func stateText(v *fsm.View) string {
-	links, subscribers := v.Graph.Totals()
-	return contentText(v.Graph.Len(), links, subscribers, v.Routes.Loaded.Table.Len(), v.Routes.Loaded.MEIDs.Len())
+	links, subscribers, groups := totals(v)
+	return contentText(v.Graph.Len(), links, subscribers, groups, v.Routes.Loaded.Table.Len(), v.Routes.Loaded.MEIDs.Len())
+}
+
+// totals counts the links, the Ice subscribers and the durable queue groups.
+func totals(v *fsm.View) (links, subscribers, groups int) {
+	for t := range v.Graph.WithReceivers() {
+		groups += len(t.Groups())
+	}
+	links, subscriptions := v.Graph.Totals()
+	return links, subscriptions - groups, groups
 }
 
 // shortList joins the first items, and counts the rest.

@@ -24,7 +24,8 @@ func FailedCommands() []*command.Spec {
 			Long: `Work on the events of durable topics that a subscriber kept failing on, or that
 were too large for a link. The commands cover all nodes, and the topics that you
 may manage. If a node does not respond, they do the rest, name it and exit with 4.
-The log of the node that set an event aside has the subscriber's exception.`,
+The log of the node that set an event aside has the subscriber's exception. The
+RECEIVER for a queue group is group/NAME.`,
 			Example: "floe failed list"},
 		{Name: "list", Parent: "failed", Args: args, Max: 2, Topic: command.FirstArg, HasJSON: true, HasStale: true,
 			Short: "count the failed events of each receiver and node", Example: "floe failed list", Run: withFailed(listFailed)},
@@ -109,6 +110,9 @@ func failedLabel(f api.FailedFile) string {
 	if f.Topic == nil || f.Receiver == "" {
 		return fmt.Sprintf("file %s on node %s", f.Path, f.Node)
 	}
+	if f.Group != "" {
+		return fmt.Sprintf("group %q of topic %q on node %s", f.Group, *f.Topic, f.Node)
+	}
 	return fmt.Sprintf("receiver %q of topic %q on node %s", f.Receiver, *f.Topic, f.Node)
 }
 
@@ -163,10 +167,10 @@ func printFailedFile(ctx context.Context, s *command.Session, f api.FailedFile) 
 
 // warnOfPolicies names the topics whose current policy can drop a replayed event.
 func warnOfPolicies(ctx context.Context, s *command.Session, list api.FailedList) {
-	needsRetry := map[string]bool{} // by topic; an event that is too large is set aside without --retry
+	needsRetry := map[string]bool{} // by topic; an event that is too large is set aside without --retry, and a group drops none
 	for _, f := range list.Files {
 		if f.Topic != nil {
-			needsRetry[*f.Topic] = needsRetry[*f.Topic] || f.Cause == "refused"
+			needsRetry[*f.Topic] = needsRetry[*f.Topic] || f.Cause == "refused" && f.Group == ""
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(needsRetry)) {

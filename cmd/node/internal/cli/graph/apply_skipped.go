@@ -22,7 +22,7 @@ var (
 	graphCommand = regexp.MustCompile(commandStart + `(?:create|link)[ \t]+[^\s=]`)
 	// otherCommand matches the start of any other command, or of a route table.
 	otherCommand = regexp.MustCompile(commandStart + `(clusters[ \t]+(add|none)\b|policy[ \t]+(set|none)\b|` +
-		`access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
+		`group[ \t]+(add|none)\b|access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
 	nameWord = regexp.MustCompile(`[^\s"'\\/;,]+`)
 )
 

@@ -13,14 +13,15 @@ import (
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/outfile"
 	"floe/transport/http/api"
+	"floe/transport/http/script"
 )
 
 func exportCommand() *command.Spec {
 	return &command.Spec{Name: "export", Args: "[DIR]", Max: 1, HasStale: true, Slow: true,
 		Short: "write the configuration as text files for floe apply",
-		Long: `Write the graph, federated clusters, routes, MEIDs, policies and grants as sorted
-text files, replacing those of an earlier export. They hold no secrets, no
-subscriptions and no derived routes. The grants need the role cluster.` + backup.IceStormExportHelp,
+		Long: `Write the graph, federated clusters, routes, MEIDs, policies, queue groups and
+grants as sorted text files, replacing those of an earlier export. They hold no
+secrets, subscriptions or derived routes. The grants need the role cluster.` + backup.IceStormExportHelp,
 		Flags:   backup.AddIceStormExportFlags,
 		Example: "floe export config\nfloe export --icestorm back.export",
 		Run:     runExport}
@@ -52,6 +53,17 @@ func graphParts(dir string) (names []string) {
 	}
 }
 
+// hasOnlyGroups reports whether a file could be the groups.txt of an earlier export, which would bring removed groups back.
+func hasOnlyGroups(path string) bool {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return false
+	}
+	commands, err := script.All(string(text))
+	isOther := func(c script.Command) bool { return c.Words[0].Text != "group" }
+	return err == nil && len(commands) > 0 && !slices.ContainsFunc(commands, isOther)
+}
+
 func exportFiles(ctx context.Context, s *command.Session, dir string) error {
 	export, err := s.Client.Export(ctx)
 	if command.IsOlderNode(err) {
@@ -78,7 +90,7 @@ func exportFiles(ctx context.Context, s *command.Session, dir string) error {
 		written := slices.ContainsFunc(export.Files, func(f api.File) bool { return f.Name == e.Name() })
 		switch path := filepath.Join(dir, e.Name()); {
 		case written:
-		case slices.Contains(parts, e.Name()):
+		case slices.Contains(parts, e.Name()), e.Name() == "groups.txt" && hasOnlyGroups(path):
 			if err := os.Remove(path); err != nil {
 				return err
 			}

@@ -47,8 +47,8 @@ cluster keeps 10,000 changes or 8 MiB.`,
 			Run:     runHistory},
 		{Name: "revert", HasJSON: true, Slow: true,
 			Short: "revert topics, links and routes to an earlier index",
-			Long: `Revert topics, links, costs, loaded routes and MEIDs to an index from floe
-history. The revert is atomic, and is refused if anything changes after the
+			Long: `Revert topics, links, costs, queue groups, loaded routes and MEIDs to an index
+from floe history. The revert is atomic, and is refused if anything changes after the
 difference is shown. A topic that was created since goes with its subscribers and
 backlogs. A destroyed topic returns with its subscriptions and a new id. On a
 terminal the command asks for confirmation.`,

@@ -32,15 +32,16 @@ func ClientCommands() []*command.Spec {
 			Short: "list the clients of all nodes and protocols",
 			Long: `List NATS connections, HTTP event streams such as floe sub, Ice connections, Ice
 subscribers and RMR connections. IN/S and OUT/S are the events per second from and
-to a client, and BACKLOG the events that wait for it. An Ice subscriber is listed
-once, with the sums of all nodes. With the id of a CLIENT, print its details.
+to a client, and BACKLOG the events that wait for it. An Ice subscriber or a durable
+queue group is listed once, with the sums of all nodes. With the id of a CLIENT,
+print its details.
 
 It needs no leader. Nodes that do not respond are named on stderr, and so is the
 --after for the next page if --limit cuts the list short.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Var(flagvalue.Text(""), "topic", "only the subscribers of this `TOPIC` or subject, also by pattern")
 				f.Var(flagvalue.Text(""), "match", "only clients with a subscription that overlaps this `PATTERN`")
-				f.Var(flagvalue.Text(""), "protocol", "only this `PROTOCOL`: nats, http, ice or rmr")
+				f.Var(flagvalue.Text(""), "protocol", "only this `PROTOCOL`: nats, http, ice, rmr or group")
 				f.Var(flagvalue.Text(""), "node", "only the clients of the node with this `ID`")
 				f.Var(flagvalue.Text("id"), "sort", "`ORDER`: id, or backlog for the largest first")
 				f.Var(flagvalue.Number(0, 0, math.MaxInt32), "limit", "list at most this many; 0: all")
@@ -83,8 +84,8 @@ func clientsQuery(c *command.Call) (client.ClientsQuery, error) {
 		return q, command.Usagef("--topic and --match are mutually exclusive")
 	case !q.ByBacklog && c.Text("sort") != "id":
 		return q, command.Usagef("--sort %q must be id or backlog", c.Text("sort"))
-	case !slices.Contains([]string{"", "nats", "http", "ice", "rmr"}, protocol):
-		return q, command.Usagef("--protocol %q must be nats, http, ice or rmr", protocol)
+	case !slices.Contains([]string{"", "nats", "http", "ice", "rmr", "group"}, protocol):
+		return q, command.Usagef("--protocol %q must be nats, http, ice, rmr or group", protocol)
 	case len(c.Args) > 0 && q.ID == "":
 		return q, command.Usagef("the id of a client is not empty")
 	}
@@ -217,7 +218,7 @@ func printClient(s *command.Session, c api.Client) {
 		}
 	}
 	field("client", c.ID)
-	field("protocol", c.Protocol+" "+c.Kind)
+	field("protocol", strings.Join(slices.Compact([]string{c.Protocol, c.Kind}), " "))
 	field("node", c.Node)
 	field("address", c.Address)
 	field("name", c.Name)

@@ -117,6 +117,8 @@ func printByTopic(s *command.Session, requested []string, rows []subscriberRow, 
 			switch {
 			case row.Client != nil:
 				console.Fprintf(aside, "\t%s\n", connectionText(row.Client))
+			case row.Group != "":
+				s.Linef("\t%s (group)", row.Identity)
 			case row.Link:
 				s.Linef("\t%s (link)", row.Identity)
 			default:

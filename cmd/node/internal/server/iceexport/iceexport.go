@@ -74,6 +74,10 @@ func Export(ctx context.Context, v *fsm.View, to Target) api.IceStormExport {
 	for t := range v.Graph.All() {
 		c.Topics = append(c.Topics, t.Name)
 		for _, s := range t.Subscriptions {
+			if s.Group != "" {
+				c.Left = append(c.Left, fmt.Sprintf("the queue group %q of topic %q", s.Group, t.Name))
+				continue
+			}
 			r := icestorm.Receiver{Topic: t.Name, Proxy: decode(s.Proxy), QoS: map[string]string{}}
 			for _, q := range s.QoS {
 				r.QoS[q.Key] = q.Value
