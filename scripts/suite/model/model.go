@@ -21,6 +21,8 @@ type Model struct {
 	Links  map[string]int32  `json:"links"`
 	// Subscriptions maps a topic and a subscriber identity to the subscription's serial number.
 	Subscriptions map[string]uint64 `json:"subscriptions"`
+	// Groups holds the keys of the subscriptions that are durable queue groups.
+	Groups map[string]bool `json:"groups,omitempty"`
 	// TakenOver maps the serial of a subscription to the index of its last take-over.
 	TakenOver map[uint64]uint64 `json:"taken_over,omitempty"`
 	// Serial is the last serial number assigned to a topic, link or subscription.
@@ -31,6 +33,9 @@ type Model struct {
 	// Version is the index of the last route change, or 0. Loaded is true once routes have been loaded.
 	Version uint64 `json:"version"`
 	Loaded  bool   `json:"loaded"`
+	// MapOnly is set while only MEIDs have been loaded, if TracksMapOnly is set, which it is from cluster version 4 on.
+	MapOnly       bool `json:"map_only,omitempty"`
+	TracksMapOnly bool `json:"tracks_map_only,omitempty"`
 	// RandomIDs is set from cluster version 7 on.
 	RandomIDs bool `json:"random_ids,omitempty"`
 
@@ -57,14 +62,15 @@ func (m *Model) Made(name string, id uint64) bool { return m.made[topic{name, id
 // New returns the state before the first entry.
 func New() *Model {
 	return &Model{Topics: map[string]uint64{}, Links: map[string]int32{}, Subscriptions: map[string]uint64{},
-		Routes: map[string]string{}, Owners: map[string]string{}, made: map[topic]bool{}}
+		Groups: map[string]bool{}, Routes: map[string]string{}, Owners: map[string]string{}, made: map[topic]bool{}}
 }
 
 // From returns a model of the state in v, for replaying a log that starts from a snapshot.
 func From(v *fsm.View) (*Model, error) {
 	m := New()
 	m.Index, m.Serial, m.Version, m.Loaded = v.Index, v.Graph.Serial(), v.Routes.Version, v.Routes.LoadedAt != 0
-	m.RandomIDs = v.Version >= fsm.Version7
+	m.MapOnly = v.Routes.MapOnly
+	m.raise(v.Version)
 	for t := range v.Graph.All() {
 		m.Topics[t.Name] = uint64(t.ID)
 		for _, l := range t.Links {
@@ -76,6 +82,9 @@ func From(v *fsm.View) (*Model, error) {
 		for i := range t.Subscriptions {
 			m.Subscriptions[subscriptionKey(t.Name, t.Subscriptions[i].Identity)] = t.Subscriptions[i].Serial
 			m.noteTakeOver(t.Subscriptions[i].Serial, t.Subscriptions[i].TakenOver)
+			if t.Subscriptions[i].Group != "" {
+				m.Groups[subscriptionKey(t.Name, t.Subscriptions[i].Identity)] = true
+			}
 		}
 	}
 	for e := range v.Routes.Loaded.Table.All() {
@@ -131,9 +140,9 @@ func (m *Model) Apply(index uint64, data []byte) error {
 func (m *Model) apply(op fsm.Op) (bool, error) {
 	switch o := op.(type) {
 	case fsm.Init:
-		m.RandomIDs = m.RandomIDs || o.Version >= fsm.Version7
+		m.raise(o.Version)
 	case fsm.RaiseVersion:
-		m.RandomIDs = m.RandomIDs || o.Version >= fsm.Version7
+		m.raise(o.Version)
 	case fsm.CreateTopic:
 		return m.create(o.Name), nil
 	case fsm.DestroyTopic:
@@ -151,7 +160,11 @@ func (m *Model) apply(op fsm.Op) (bool, error) {
 	case fsm.TakeOver:
 		return m.takeOver(o), nil
 	case fsm.Unsubscribe:
-		delete(m.Subscriptions, subscriptionKey(o.Topic, o.Identity))
+		return m.unsubscribe(o), nil
+	case fsm.AddGroup:
+		return m.addGroup(o), nil
+	case fsm.DropGroup:
+		return m.dropGroup(o), nil
 	case fsm.Reap:
 		m.reap(o)
 	case fsm.Batch:
@@ -166,6 +179,11 @@ func (m *Model) apply(op fsm.Op) (bool, error) {
 		return false, fmt.Errorf("the model does not support a command of kind %d", op.Kind())
 	}
 	return true, nil // the remaining commands affect neither topics nor routes
+}
+
+func (m *Model) raise(version uint32) {
+	m.TracksMapOnly = m.TracksMapOnly || version >= fsm.Version4
+	m.RandomIDs = m.RandomIDs || version >= fsm.Version7
 }
 
 func (m *Model) create(name string) bool {
@@ -195,6 +213,7 @@ func (m *Model) destroy(name string) bool {
 		delete(m.Links, key)
 	}
 	maps.DeleteFunc(m.Subscriptions, func(key string, _ uint64) bool { return strings.HasPrefix(key, name+"\x00") })
+	maps.DeleteFunc(m.Groups, func(key string, _ bool) bool { return strings.HasPrefix(key, name+"\x00") })
 	return true
 }
 
@@ -239,9 +258,46 @@ func (m *Model) subscribe(o fsm.Subscribe) bool {
 	return true
 }
 
+func (m *Model) unsubscribe(o fsm.Unsubscribe) bool {
+	key := subscriptionKey(o.Topic, o.Identity)
+	if _, topic := m.Topics[o.Topic]; !topic || m.Groups[key] {
+		return false
+	}
+	delete(m.Subscriptions, key)
+	return true
+}
+
+func groupIdentity(name string) topics.Identity {
+	return topics.Identity{Category: "group", Name: name}
+}
+
+// addGroup assumes a valid name, a durable topic and cluster version 10, because the model has no policies.
+func (m *Model) addGroup(o fsm.AddGroup) bool {
+	id := groupIdentity(o.Name)
+	key := subscriptionKey(o.Topic, id)
+	if m.subscribe(fsm.Subscribe{Topic: o.Topic, Subscription: topics.Subscription{Identity: id}}) {
+		if m.Groups == nil { // the model was decoded from JSON
+			m.Groups = map[string]bool{}
+		}
+		m.Groups[key] = true
+	}
+	return m.Groups[key]
+}
+
+func (m *Model) dropGroup(o fsm.DropGroup) bool {
+	key := subscriptionKey(o.Topic, groupIdentity(o.Name))
+	if !m.Groups[key] {
+		return false
+	}
+	delete(m.Groups, key)
+	delete(m.Subscriptions, key)
+	return true
+}
+
 func (m *Model) takeOver(o fsm.TakeOver) bool {
 	s := o.Subscription
-	if m.Subscriptions[subscriptionKey(o.Topic, s.Identity)] != s.Serial || m.TakenOver[s.Serial] != s.TakenOver {
+	key := subscriptionKey(o.Topic, s.Identity)
+	if m.Groups[key] || m.Subscriptions[key] != s.Serial || m.TakenOver[s.Serial] != s.TakenOver {
 		return m.subscribe(fsm.Subscribe(o))
 	}
 	m.noteTakeOver(s.Serial, m.Index)
@@ -262,7 +318,7 @@ func (m *Model) reap(o fsm.Reap) {
 	for _, v := range o.Verdicts {
 		for name, id := range m.Topics {
 			key := subscriptionKey(name, v.Identity)
-			if id == uint64(v.Topic) && m.Subscriptions[key] == v.Serial && m.TakenOver[v.Serial] == v.TakenOver {
+			if id == uint64(v.Topic) && !m.Groups[key] && m.Subscriptions[key] == v.Serial && m.TakenOver[v.Serial] == v.TakenOver {
 				delete(m.Subscriptions, key)
 			}
 		}
@@ -274,6 +330,7 @@ func (m *Model) batch(o fsm.Batch) (bool, error) {
 	next := *m
 	next.Topics, next.Links, next.Subscriptions = maps.Clone(m.Topics), maps.Clone(m.Links), maps.Clone(m.Subscriptions)
 	next.Routes, next.Owners = maps.Clone(m.Routes), maps.Clone(m.Owners)
+	next.Groups = maps.Clone(m.Groups)
 	for _, part := range o.Ops {
 		accepted, err := next.apply(part)
 		if err != nil || !accepted {

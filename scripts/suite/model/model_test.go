@@ -20,7 +20,8 @@ func TestModelMatchesStateMachineOnRandomLogs(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		state, m := fsm.New(fsm.Config{}), model.New()
-		commands := []fsm.Command{{Op: fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion}}}
+		commands := []fsm.Command{{Op: fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.AutomaticVersion}},
+			{Op: fsm.SetPolicy{Policy: fsm.Policy{Pattern: ">", Durable: true}}}, {Op: fsm.RaiseVersion{Version: fsm.Version10}}}
 		for range 400 {
 			commands = append(commands, randomCommand(r, commands))
 		}
@@ -70,7 +71,10 @@ func randomCommand(r *rand.Rand, past []fsm.Command) fsm.Command {
 func randomOp(r *rand.Rand) fsm.Op {
 	name := func() string { return fmt.Sprintf("t%d", r.IntN(5)) }
 	subscriber := topics.Identity{Name: fmt.Sprintf("s%d", r.IntN(3))}
-	switch r.IntN(9) {
+	if r.IntN(2) == 0 {
+		subscriber.Category = "group"
+	}
+	switch r.IntN(12) {
 	case 0, 1:
 		return fsm.CreateTopic{Name: name()}
 	case 2:
@@ -86,6 +90,12 @@ func randomOp(r *rand.Rand) fsm.Op {
 	case 7:
 		return fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.Kind(1 + r.IntN(3)), Records: []fsm.RouteRecord{randomRecord(r)}}},
 			If: fsm.Condition{Given: r.IntN(4) == 0, Version: uint64(r.IntN(30))}}
+	case 8:
+		return fsm.AddGroup{Topic: name(), Name: subscriber.Name}
+	case 9:
+		return fsm.DropGroup{Topic: name(), Name: subscriber.Name}
+	case 10:
+		return fsm.Unsubscribe{Topic: name(), Identity: subscriber}
 	}
 	return fsm.Barrier{}
 }
