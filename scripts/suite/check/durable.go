@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -11,16 +12,21 @@ import (
 // DurableTopic is the topic of the durable workload in each cluster.
 const DurableTopic = "durable"
 
-// DurableRecord is one line of durable.jsonl: a delivery if it has a subscriber, and otherwise a publish call. Each
-// publisher numbers its events from 1.
+// DurableRecord is one line of durable.jsonl: a delivery or a declaration if it has a subscriber, and otherwise a publish
+// call. Each publisher numbers its events from 1.
 type DurableRecord struct {
 	Publisher    string `json:"pub"`
 	Seq          int    `json:"seq"`
 	Node         string `json:"node,omitempty"`
 	Acknowledged bool   `json:"ack,omitempty"`
 	Subscriber   string `json:"sub,omitempty"`
-	// ID is the context entry floe.id.
+	// ID is the context entry or header floe.id.
 	ID string `json:"id,omitempty"`
+	// Declared marks the time from which all nodes know the group that Subscriber names.
+	Declared bool `json:"declared,omitempty"`
+	// Refused is set if a worker called Nak, and Plain if the event had no reply subject.
+	Refused bool `json:"refused,omitempty"`
+	Plain   bool `json:"plain,omitempty"`
 	Span
 }
 
@@ -36,6 +42,8 @@ type DurableSubscriber struct {
 	Ordered bool   `json:"ordered"`
 	// Crashes is set if the subscriber hangs and breaks its connections every few seconds.
 	Crashes bool `json:"crashes"`
+	// Group is set for a durable queue group. It is due the events that were published after its declaration.
+	Group bool `json:"group,omitempty"`
 }
 
 // DurableRun is the input of [Durable].
@@ -51,13 +59,17 @@ type DurableRun struct {
 // Durable checks that acknowledged events arrive at least once. It calls scan twice, to read the records in the order
 // in which they were written. The result has the verdicts and the counts of events.
 func Durable(run DurableRun, scan func(func(DurableRecord))) EventResult {
-	c := durableChecker{DurableRun: run, lossless: newVerdict(DurableNoLoss), repeats: newVerdict(DurableRepeats),
+	c := durableChecker{DurableRun: run, ice: newDurableTally(DurableNoLoss, DurableRepeats),
+		groups: newDurableTally(GroupNoLoss, GroupRepeats), declared: map[string]int64{},
 		inOrder: newVerdict(DurableOrdered), sent: map[string][]DurableRecord{}, ids: map[string]bool{},
 		streams: map[stream]*durableStream{}}
 	c.Faults = slices.Concat(run.Faults, spareWipes(run.Ops))
 	c.disks = newDiskLosses(run.Ops, run.Faults, largestGroup(run.Subscribers, func(s DurableSubscriber) string { return s.Site }),
 		DurableTopic)
 	scan(func(r DurableRecord) {
+		if r.Declared {
+			c.declared[r.Subscriber] = r.End
+		}
 		if r.Subscriber == "" {
 			c.sent[r.Publisher] = append(c.sent[r.Publisher], r)
 			if c.result.Sent++; r.Acknowledged {
@@ -68,7 +80,7 @@ func Durable(run DurableRun, scan func(func(DurableRecord))) EventResult {
 	var all []*durableStream
 	for _, publisher := range sortedKeys(c.sent) {
 		if !slices.ContainsFunc(c.sent[publisher], func(r DurableRecord) bool { return r.Acknowledged }) {
-			c.lossless.addViolation("no event of %s was acknowledged", publisher)
+			c.ice.lossless.addViolation("no event of %s was acknowledged", publisher)
 		}
 		for _, sub := range run.Subscribers {
 			s := c.newStream(sub, c.sent[publisher])
@@ -76,40 +88,66 @@ func Durable(run DurableRun, scan func(func(DurableRecord))) EventResult {
 		}
 	}
 	scan(func(r DurableRecord) {
-		if r.Subscriber != "" {
+		if r.Subscriber != "" && !r.Declared {
 			c.deliver(r)
 		}
 	})
 	for _, s := range all {
 		c.checkMissing(s)
 	}
-	safe := c.result.Expected - c.disks.exposed
-	c.lossless.summarize(safe, "%d acknowledged events; %d of their %d deliveries were exposed to no lost disk",
-		c.result.Accepted, safe, c.result.Expected)
-	c.lossless.Losses = lossesOf("durable", c.result.Expected, c.disks.judge(c.lossless), unexplainedLoss(c.lost.unexplained))
-	c.repeats.summarize(c.result.Got, "%d deliveries, of which %d were repeats", c.result.Got, c.repeated)
+	c.ice.summarize(c.result.Accepted)
+	c.groups.summarize(c.result.Accepted)
+	// The reports on queues do not tell groups from subscribers, so one bound covers both.
+	c.ice.lossless.Losses = lossesOf("durable", c.result.Expected, c.disks.judge(c.ice.lossless), unexplainedLoss(c.lost.unexplained))
 	c.inOrder.summarize(c.ordered, "%d deliveries; %d overtaken after a node failed or left", c.ordered, c.overtaken)
-	c.result.Verdicts, c.result.LostAfterFaults = []Verdict{*c.lossless, *c.repeats, *c.inOrder}, c.lost.unexplained
+	c.result.Verdicts = []Verdict{*c.ice.lossless, *c.ice.repeats, *c.inOrder}
+	if len(c.declared) > 0 {
+		c.result.Verdicts = append(c.result.Verdicts, *c.groups.lossless, *c.groups.repeats)
+	}
+	c.result.LostAfterFaults = c.lost.unexplained
 	return c.result
+}
+
+// durableTally holds the verdicts and counts of one kind of receiver.
+type durableTally struct {
+	lossless, repeats *Verdict
+	// safe counts the expected deliveries that were exposed to no lost disk.
+	expected, safe, got, repeated int
+}
+
+func newDurableTally(lossless, repeats ID) *durableTally {
+	return &durableTally{lossless: newVerdict(lossless), repeats: newVerdict(repeats)}
+}
+
+func (t *durableTally) summarize(accepted int) {
+	t.lossless.summarize(t.safe, "%d acknowledged events; %d of their %d deliveries were exposed to no lost disk",
+		accepted, t.safe, t.expected)
+	t.repeats.summarize(t.got, "%d deliveries, of which %d were repeats", t.got, t.repeated)
 }
 
 type durableChecker struct {
 	DurableRun
-	lossless, repeats, inOrder *Verdict
+	ice, groups *durableTally
+	inOrder     *Verdict
+	// declared holds the time of each group's declaration.
+	declared map[string]int64
 	// sent holds the calls of each publisher. An event gets its ID from its first delivery.
 	sent    map[string][]DurableRecord
 	ids     map[string]bool
 	streams map[stream]*durableStream
 
-	result                       EventResult
-	lost                         lossCounts
-	disks                        *diskLosses
-	repeated, ordered, overtaken int
+	result             EventResult
+	lost               lossCounts
+	disks              *diskLosses
+	ordered, overtaken int
 }
 
 // durableStream is the way from one publisher to one subscriber.
 type durableStream struct {
 	DurableSubscriber
+	tally *durableTally
+	// since is the time from which published events are due.
+	since int64
 	route linkRoute
 	// wipes holds the periods in which a node on the way lost its disk, and otherWipes those of any other node.
 	wipes, otherWipes []Span
@@ -123,7 +161,11 @@ type durableStream struct {
 
 func (c *durableChecker) newStream(sub DurableSubscriber, sent []DurableRecord) *durableStream {
 	node := sent[0].Node
-	s := &durableStream{DurableSubscriber: sub, sent: sent, arrived: make([]int64, len(sent))}
+	s := &durableStream{DurableSubscriber: sub, tally: c.ice, sent: sent, arrived: make([]int64, len(sent))}
+	if sub.Group {
+		s.tally = c.groups
+		s.since = cmp.Or(c.declared[sub.Name], history.Never)
+	}
 	var here, there []string
 	for name, nodes := range c.Sites {
 		if slices.Contains(nodes, node) {
@@ -149,7 +191,7 @@ func (c *durableChecker) deliver(r DurableRecord) {
 	c.result.countDelivery(r.End)
 	s := c.streams[stream{r.Subscriber, r.Publisher}]
 	if s == nil || r.Seq < 1 || r.Seq > len(s.sent) {
-		c.repeats.addViolation("%s got %s, which was never sent", r.Subscriber, r)
+		c.ice.repeats.addViolation("%s got %s, which was never sent", r.Subscriber, r)
 		return
 	}
 	sent, again := &s.sent[r.Seq-1], s.arrived[r.Seq-1] != 0
@@ -157,13 +199,20 @@ func (c *durableChecker) deliver(r DurableRecord) {
 		sent.ID, c.ids[r.ID] = r.ID, true
 	}
 	if r.ID == "" || r.ID != sent.ID {
-		c.repeats.addViolation("%s got %s with the floe.id %q, which is not its own", s.Name, r, r.ID)
+		s.tally.repeats.addViolation("%s got %s with the floe.id %q, which is not its own", s.Name, r, r.ID)
 	}
+	if r.Plain {
+		s.tally.repeats.addViolation("%s got %s without a reply subject", s.Name, r)
+	}
+	s.tally.got++
 	near := func(f Fault) bool { return failover(f).overlaps(Span{sent.Start, r.End}) }
-	if !again {
+	if again {
+		s.tally.repeated++
+		if !s.Crashes && !slices.ContainsFunc(c.Faults, near) {
+			s.tally.repeats.addViolation("%s got %s again without a fault", s.Name, r)
+		}
+	} else if !r.Refused {
 		s.arrived[r.Seq-1] = r.End
-	} else if c.repeated++; !s.Crashes && !slices.ContainsFunc(c.Faults, near) {
-		c.repeats.addViolation("%s got %s again without a fault", s.Name, r)
 	}
 	if s.Ordered && sent.Acknowledged { // an unanswered call may be read after the next one
 		c.checkOrder(s, r, again)
@@ -197,13 +246,16 @@ func (c *durableChecker) checkOrder(s *durableStream, r DurableRecord, again boo
 func (c *durableChecker) checkMissing(s *durableStream) {
 	until, missing := history.Never, []DurableRecord(nil)
 	for i, sent := range slices.Backward(s.sent) {
-		if !sent.Acknowledged {
+		if !sent.Acknowledged || sent.Start < s.since {
 			continue
 		}
 		c.result.Expected++
+		s.tally.expected++
 		lost := s.arrived[i] == 0
 		if !lost {
 			until = s.arrived[i] // a lost event was on its way until the next one arrived
+		} else if s.Group {
+			until = history.Never // later events pass one that a worker holds
 		}
 		travel := Span{sent.Start, until}
 		if lost {
@@ -215,12 +267,15 @@ func (c *durableChecker) checkMissing(s *durableStream) {
 		}
 		if hazards != nil {
 			c.disks.add(sent.Node, sent.End, hazards, lost)
-		} else if lost {
+			continue
+		}
+		s.tally.safe++
+		if lost {
 			missing = append(missing, sent)
 		}
 	}
 	if c.lost.unexplained += len(missing); missing != nil {
-		c.lossless.addLoss(missing[0].End, []string{s.Name, missing[0].Node},
+		s.tally.lossless.addLoss(missing[0].End, []string{s.Name, missing[0].Node},
 			"%s never got %d acknowledged events, from %s to %s", s.Name, len(missing),
 			missing[len(missing)-1], missing[0])
 	}

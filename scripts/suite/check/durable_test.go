@@ -84,6 +84,57 @@ func TestDurableEventsAreLostOnlyWithADisk(t *testing.T) {
 	}
 }
 
+// Event k is published at second k, for k from 1 to 4. A mark after a delivery's number means that the worker refused it (-),
+// that it had no reply subject (!), or that it had another id (x).
+func TestGroupMustAcknowledgeEachEventSinceItsDeclaration(t *testing.T) {
+	type faults = []check.Fault
+	for name, c := range map[string]struct {
+		declaredAt int // in milliseconds
+		got        string
+		faults     faults
+		broken     check.ID
+	}{
+		"complete in any order":       {500, "2 1 4 3", nil, ""},
+		"lost in a crash":             {500, "1 2 4", faults{heldFault("kill", 10, 11, "n1")}, check.GroupNoLoss},
+		"lost with the disk":          {500, "1 2 4", faults{heldFault("damage", 50, 51, "n1")}, ""},
+		"refused and repeated":        {500, "1 2- 3 4 2", nil, ""},
+		"refused and never repeated":  {500, "1 2- 3 4", nil, check.GroupNoLoss},
+		"refused under another id":    {500, "1 2-x 3 4 2", nil, check.GroupRepeats},
+		"repeated after a crash":      {500, "1 2 3 2 4", faults{heldFault("kill", 10, 11, "n1")}, ""},
+		"repeated without a fault":    {500, "1 2 3 2 4", nil, check.GroupRepeats},
+		"repeated and then refused":   {500, "1 2 3 2- 4", nil, check.GroupRepeats},
+		"plain copy":                  {500, "1 2! 3 4", nil, check.GroupRepeats},
+		"older than the declaration":  {2500, "3 4", nil, ""},
+		"lost after late declaration": {2500, "2 4", nil, check.GroupNoLoss},
+		"never declared":              {0, "", nil, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run := check.DurableRun{Subscribers: []check.DurableSubscriber{{Name: "g", Site: "east", Group: true}},
+				Faults: c.faults, Sites: map[string][]string{"east": {"n1", "n2"}}}
+			result := check.Durable(run, func(record func(check.DurableRecord)) {
+				if c.declaredAt != 0 {
+					record(check.DurableRecord{Subscriber: "g", Declared: true, Span: millis(c.declaredAt, c.declaredAt)})
+				}
+				for k := 1; k <= 4; k++ {
+					record(check.DurableRecord{Publisher: "p", Seq: k, Node: "n1", Acknowledged: true, Span: millis(1000*k, 1000*k)})
+				}
+				for word := range strings.FieldsSeq(c.got) {
+					record(check.DurableRecord{Publisher: "p", Seq: int(word[0] - '0'), Subscriber: "g", Span: millis(40_000, 40_000),
+						ID: strings.TrimRight(word, "-!"), Refused: strings.Contains(word, "-"), Plain: strings.Contains(word, "!")})
+				}
+			})
+			judged := false
+			for _, v := range result.Verdicts {
+				wantBroken(t, v, v.Check == c.broken)
+				judged = judged || v.Check == check.GroupNoLoss
+			}
+			if judged != (c.declaredAt != 0) || c.declaredAt == 0 && result.Expected != 0 {
+				t.Errorf("%+v", result)
+			}
+		})
+	}
+}
+
 func TestDurableCountsWhatItChecked(t *testing.T) {
 	r := checkDurable(check.DurableSubscriber{Name: "s", Site: "west", Ordered: true}, "2 1 3 4 4 5",
 		heldFault("damage", 1.2, 1.5, "n1"), heldFault("kill", 39, 40, "w1"), heldFault("damage", 42, 43, "w1"))

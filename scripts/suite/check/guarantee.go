@@ -51,6 +51,8 @@ const (
 	DurableNoLoss      ID = "durable-no-loss"
 	DurableRepeats     ID = "durable-repeats"
 	DurableOrdered     ID = "durable-ordered"
+	GroupNoLoss        ID = "group-no-loss"
+	GroupRepeats       ID = "group-repeats"
 	LinksPath          ID = "links-path"
 	LinksOnce          ID = "links-once"
 	LinksOrdered       ID = "links-ordered"
@@ -191,6 +193,10 @@ var Guarantees = []Guarantee{
 		"A durable event arrives unchanged, keeps its id, and is repeated only after a fault"},
 	{DurableOrdered, Delivery, "--workload durable",
 		"Durable events and their repeats keep an ordered subscriber's order"},
+	{GroupNoLoss, Delivery, "--workload durable",
+		"An acknowledged event of a durable topic is acknowledged by a worker of each durable queue group, unless a disk is lost"},
+	{GroupRepeats, Delivery, "--workload durable",
+		"A worker's event keeps its id, and is repeated after its acknowledgement only because of a fault"},
 	{LinksPath, Delivery, "--workload federation",
 		"Events reach another cluster unchanged, over one link, and only if its cost allows that"},
 	{LinksOnce, Delivery, "--workload federation",

@@ -58,6 +58,7 @@ var testedBy = map[ID]func(Fault) bool{
 	RemovedRejoins:     ofKind("rejoin"),
 	HealthyWay:         anyFault,
 	DurableNoLoss:      anyFault,
+	GroupNoLoss:        anyFault,
 	LinksNoLoss:        anyFault,
 	LinksResume:        anyFault,
 	BacklogHandedOver:  func(f Fault) bool { return f.has(HandsOver) },

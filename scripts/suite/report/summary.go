@@ -17,7 +17,7 @@ func (p *Page) Conclude(expectations []check.Expectation) {
 	p.Verdicts = check.Complete(p.Verdicts)
 	for i, v := range p.Verdicts {
 		faults := p.HomeFaults
-		if v.Check == check.LinksNoLoss || v.Check == check.LinksResume || v.Check == check.DurableNoLoss {
+		if v.Check == check.LinksNoLoss || v.Check == check.LinksResume || v.Check == check.DurableNoLoss || v.Check == check.GroupNoLoss {
 			faults = p.Faults
 		}
 		p.Verdicts[i] = p.Machine.Review(check.RequireFaults(v, faults))

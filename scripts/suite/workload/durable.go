@@ -25,7 +25,11 @@ type Durable struct {
 	Host string
 
 	subscribers []*durableSubscriber
+	groups      []*durableGroup
 	released    atomic.Bool
+
+	stopWorkers context.CancelFunc
+	workers     sync.WaitGroup
 
 	mu sync.Mutex
 	// open holds the events that are not yet both acknowledged and received by all subscribers.
@@ -40,7 +44,7 @@ type durableEvent struct {
 
 type durableState struct {
 	acknowledged bool
-	receivers    uint // a bit for each subscriber
+	receivers    uint // a bit for each subscriber and group
 }
 
 const (
@@ -50,7 +54,7 @@ const (
 	durablePatience = check.LinkLimit + 5*time.Second
 )
 
-// Setup creates the policies, topics, subscriptions and links. The clusters must be healthy.
+// Setup creates the policies, topics, subscriptions, groups and links. The clusters must be healthy.
 func (d *Durable) Setup(ctx context.Context) error {
 	d.open = map[durableEvent]durableState{}
 	for _, site := range d.Sites {
@@ -69,6 +73,14 @@ func (d *Durable) Setup(ctx context.Context) error {
 				return fmt.Errorf("set up the durable topic on %s: %w", n.Name, err)
 			}
 		}
+		if err := d.addGroup(ctx, site); err != nil {
+			return err
+		}
+	}
+	working, cancel := context.WithCancel(context.Background())
+	d.stopWorkers = cancel
+	for _, g := range d.groups {
+		d.workers.Go(func() { g.run(working) })
 	}
 	return nil
 }
@@ -100,6 +112,9 @@ func (d *Durable) setUpSite(ctx context.Context, site Site) error {
 func (d *Durable) Subscribers() (all []check.DurableSubscriber) {
 	for _, s := range d.subscribers {
 		all = append(all, s.DurableSubscriber)
+	}
+	for _, g := range d.groups {
+		all = append(all, g.DurableSubscriber)
 	}
 	return all
 }
@@ -135,10 +150,11 @@ func (d *Durable) publish(ctx context.Context, n Node, name string, dial func(No
 		event.seq++
 		r := check.DurableRecord{Publisher: name, Seq: event.seq, Node: n.Name}
 		r.Start = d.Records.Now()
+		exempt := d.undeclaredGroups()
 		r.Acknowledged = conn.publish(event.payload()) == nil
 		r.End = d.Records.Now()
 		if d.Records.Write(r); r.Acknowledged {
-			d.note(event, durableState{acknowledged: true})
+			d.note(event, durableState{acknowledged: true, receivers: exempt})
 		} else {
 			conn.close()
 			conn = nil
@@ -152,6 +168,24 @@ func (d *Durable) publish(ctx context.Context, n Node, name string, dial func(No
 // payload repeats the number, so that an altered event cannot pass for another.
 func (e durableEvent) payload() string { return fmt.Sprintf("%s %d %x", e.publisher, e.seq, e.seq) }
 
+// parseDurableEvent returns the zero event for an altered payload, which the check reports as never sent.
+func parseDurableEvent(text string) (e durableEvent) {
+	if _, err := fmt.Sscan(text, &e.publisher, &e.seq); err != nil || text != e.payload() {
+		return durableEvent{}
+	}
+	return e
+}
+
+// undeclaredGroups returns the bits of the groups that are not yet due any event.
+func (d *Durable) undeclaredGroups() (receivers uint) {
+	for _, g := range d.groups {
+		if !g.declared.Load() {
+			receivers |= 1 << g.number
+		}
+	}
+	return receivers
+}
+
 func (d *Durable) note(e durableEvent, news durableState) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -160,7 +194,7 @@ func (d *Durable) note(e durableEvent, news durableState) {
 	if d.open[e] != old {
 		d.received++
 	}
-	if d.open[e] == (durableState{true, 1<<len(d.subscribers) - 1}) {
+	if d.open[e] == (durableState{true, 1<<(len(d.subscribers)+len(d.groups)) - 1}) {
 		delete(d.open, e)
 	}
 }
@@ -189,10 +223,14 @@ func (d *Durable) Finish(ctx context.Context) {
 	}
 }
 
-// Close stops the subscribers.
+// Close stops the subscribers and workers.
 func (d *Durable) Close() {
 	d.Release()
 	for _, s := range d.subscribers {
 		s.server.Close()
 	}
+	if d.stopWorkers != nil {
+		d.stopWorkers()
+	}
+	d.workers.Wait()
 }

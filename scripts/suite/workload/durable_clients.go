@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -217,11 +216,8 @@ func (s *durableSubscriber) arrived(r *proto.Request) error {
 	if string(r.Operation) != durableOperation {
 		return nil // a liveness ping from floe
 	}
-	var e durableEvent
 	text, _ := ice.ReadText(r.Encaps)
-	if _, err := fmt.Sscan(text, &e.publisher, &e.seq); err != nil || text != e.payload() {
-		e = durableEvent{} // the check reports an event that was never sent
-	}
+	e := parseDurableEvent(text)
 	id, _ := r.Context.Lookup("floe.id")
 	now := s.workload.Records.Now()
 	s.workload.Records.Write(check.DurableRecord{Publisher: e.publisher, Seq: e.seq, Subscriber: s.Name, ID: string(id),

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -102,14 +103,18 @@ func (n Node) dialIce() (*ice.Conn, error) {
 	return conn, err
 }
 
-// dialNATS connects to this node only, without reconnecting. It uses TLS if the node requires that.
+// dialNATS connects to this node only, without reconnecting.
 func (n Node) dialNATS(options ...nats.Option) (*nats.Conn, error) {
+	return nats.Connect(n.NATS, slices.Concat(options, n.natsOptions(), []nats.Option{nats.NoReconnect()})...)
+}
+
+// natsOptions make a client use only the addresses that it is given, and TLS if the node requires that.
+func (n Node) natsOptions() []nats.Option {
 	withTLS := func(o *nats.Options) error {
 		o.TLSConfig = n.TLS
 		return nil
 	}
-	return nats.Connect(n.NATS, append(options, nats.NoReconnect(), nats.Timeout(Patience), nats.Token(n.Token),
-		nats.IgnoreDiscoveredServers(), withTLS)...)
+	return []nats.Option{nats.Timeout(Patience), nats.Token(n.Token), nats.IgnoreDiscoveredServers(), withTLS}
 }
 
 // CheckIce returns an error unless the node's Ice address serves the given topic.

@@ -1,0 +1,146 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"floe/scripts/suite/check"
+	"floe/transport/http/api"
+)
+
+const (
+	groupName = "workers"
+	// workTime is how long a worker has an event before it answers, so that faults find events in flight.
+	workTime = 20 * time.Millisecond
+	// Each event whose number is a multiple of nakEvery is refused once.
+	nakEvery = 50
+	// A worker that crashes works for workerLife, and then hangs for workerHang with the events that it has read.
+	workerLife = 4 * time.Second
+	workerHang = 2 * time.Second
+)
+
+// durableGroup is the durable queue group of one cluster. It has two nats.go workers for each node, of which one crashes.
+type durableGroup struct {
+	check.DurableSubscriber
+	workload *Durable
+	number   int
+	nodes    []Node
+	// declared is set once all nodes know the group.
+	declared atomic.Bool
+	refused  sync.Map // of durableEvent
+}
+
+// addGroup declares a site's group. If the site has nodes of an older release, that waits until they are upgraded.
+func (d *Durable) addGroup(ctx context.Context, site Site) error {
+	g := &durableGroup{workload: d, number: len(d.subscribers) + len(d.groups), nodes: site.Nodes,
+		DurableSubscriber: check.DurableSubscriber{Name: site.Name + "-group", Site: site.Name, Group: true}}
+	d.groups = append(d.groups, g)
+	if err := g.declare(ctx); err != nil && !needsUpgrade(err) {
+		return err
+	}
+	return nil
+}
+
+func needsUpgrade(err error) bool {
+	if e, ok := errors.AsType[*api.Error](err); ok && (e.Kind == api.Version || e.Kind == api.NotFound) {
+		return true
+	}
+	return errors.Is(err, errors.ErrUnsupported)
+}
+
+// declare declares the group through each node. The read brings that node's replica up to date.
+func (g *durableGroup) declare(ctx context.Context) error {
+	for _, n := range g.nodes {
+		c := newClient(n)
+		err := c.AddGroup(ctx, durableTopic, groupName)
+		if err == nil {
+			_, err = c.Topic(ctx, durableTopic)
+		}
+		c.Close()
+		if err != nil {
+			return fmt.Errorf("declare the queue group through %s: %w", n.Name, err)
+		}
+	}
+	g.declared.Store(true) // before the record, so that Finish waits for every event that is due
+	now := g.workload.Records.Now()
+	g.workload.Records.Write(check.DurableRecord{Subscriber: g.Name, Declared: true, Span: check.Span{Start: now, End: now}})
+	return nil
+}
+
+// run waits for the declaration, and then runs the workers until ctx is done.
+func (g *durableGroup) run(ctx context.Context) {
+	for ctx.Err() == nil && !g.declared.Load() && g.declare(ctx) != nil {
+		sleep(ctx, time.Second)
+	}
+	var all sync.WaitGroup
+	defer all.Wait()
+	for i := range g.nodes {
+		nodes := slices.Concat(g.nodes[i:], g.nodes[:i])
+		for _, h := range []habit{behaves, crashes} {
+			all.Go(func() { pace(ctx, durablePace, func() { g.work(ctx, nodes, h) }) })
+		}
+	}
+}
+
+// work runs one worker until it crashes, its library gives up, or ctx is done. It prefers the first node.
+func (g *durableGroup) work(ctx context.Context, nodes []Node, h habit) {
+	conn, err := dialAnyNATS(nodes)
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	sub, err := conn.QueueSubscribeSync(durableTopic, groupName)
+	if err != nil {
+		return
+	}
+	for began := time.Now(); ctx.Err() == nil && !conn.IsClosed(); {
+		if h == crashes && time.Since(began) > workerLife && !g.workload.released.Load() {
+			sleep(ctx, workerHang)
+			return
+		}
+		if m, err := sub.NextMsg(durablePace); err == nil {
+			g.answer(m)
+		}
+	}
+}
+
+// dialAnyNATS connects to the first node that responds, and lets the library reconnect to the others.
+func dialAnyNATS(nodes []Node) (*nats.Conn, error) {
+	var addresses []string
+	for _, n := range nodes {
+		addresses = append(addresses, n.NATS)
+	}
+	return nats.Connect(strings.Join(addresses, ","), append(nodes[0].natsOptions(), nats.DontRandomize(),
+		nats.MaxReconnects(-1), nats.ReconnectWait(durablePace), nats.PingInterval(time.Second), nats.MaxPingsOutstanding(10),
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))...)
+}
+
+// answer records an event, and acknowledges or refuses it. If the answer is lost, the event comes again.
+func (g *durableGroup) answer(m *nats.Msg) {
+	d, e := g.workload, parseDurableEvent(string(m.Data))
+	if !d.released.Load() {
+		time.Sleep(workTime)
+	}
+	now := d.Records.Now()
+	r := check.DurableRecord{Publisher: e.publisher, Seq: e.seq, Subscriber: g.Name, ID: m.Header.Get("floe.id"),
+		Plain: m.Reply == "", Span: check.Span{Start: now, End: now}}
+	if e.seq%nakEvery == 0 {
+		_, again := g.refused.LoadOrStore(e, true)
+		r.Refused = !again
+	}
+	d.Records.Write(r)
+	if r.Refused {
+		_ = m.Nak()
+		return
+	}
+	_ = m.Ack()
+	d.note(e, durableState{receivers: 1 << g.number})
+}
