@@ -237,3 +237,17 @@ func TestOnlyAStateFromBeforeTheBackupGivesUpItsAccess(t *testing.T) {
 		}
 	}
 }
+
+func TestOlderDirectoryGivesUpItsGrantsOnlyWithAccess(t *testing.T) {
+	n := nodeAt(fsm.Version9)
+	n.mustAll(t, fsm.SetGrant{Grant: access.Grant{Who: "10.0.0.0/8", Publish: []string{">"}}})
+	old := n.View()
+	n.mustAll(t, fsm.SetGrant{Grant: access.Grant{Who: "10.0.0.0/8", Publish: []string{"orders"}}})
+	for withAccess, want := range map[bool]string{true: "orders", false: ">"} {
+		v, err := n.View().Restored(old, fsm.CommitRestore{Access: withAccess})
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantEqual(t, fmt.Sprint("with access ", withAccess), v.Grants.Grants()[0].Publish, []string{want})
+	}
+}

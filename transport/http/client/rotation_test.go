@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
@@ -299,6 +300,37 @@ func TestProxyErrorCountsAsABrokenConnection(t *testing.T) {
 			operations["read"](t, c)
 			_, err := c.Create(t.Context(), "A")
 			wantKind(t, err, api.UnknownOutcome, "a proxy answered "+strconv.Itoa(status))
+		}
+	})
+}
+
+func TestSubscriptionLeavesNoStreamOpenAtAnotherNodeOrAfterClose(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var open atomic.Int32
+		node := func(confirmsAfter time.Duration) string {
+			return serve(t, func(w http.ResponseWriter, r *http.Request) {
+				open.Add(1)
+				defer open.Add(-1)
+				if wake.After(r.Context(), confirmsAfter) {
+					respond(200, api.Event{Subscribed: true})(w, r)
+					w.(http.Flusher).Flush()
+					<-r.Context().Done()
+				}
+			})
+		}
+		c, began := newClient(t, 4*time.Second, node(3*time.Second), node(0)), time.Now()
+		stream, err := c.Subscribe(t.Context(), []string{"a"})
+		if err != nil || time.Since(began) != 2*time.Second {
+			t.Fatalf("got %v after %v", err, time.Since(began))
+		}
+		time.Sleep(2 * time.Second)
+		if got := open.Load(); got != 1 {
+			t.Errorf("%d streams are open, want 1", got)
+		}
+		stream.Close()
+		time.Sleep(time.Second)
+		if got := open.Load(); got != 0 {
+			t.Errorf("%d streams are open after Close", got)
 		}
 	})
 }
