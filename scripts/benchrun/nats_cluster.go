@@ -113,10 +113,12 @@ func (f *natsFleet) startPeer(ctx context.Context, nodes []nodeConfig) error {
 		}
 		if i > 0 {
 			routes = fmt.Sprintf("routes: [%q]", "nats://"+advertised(nodes[0]))
+		} else if f.jetStream && len(nodes) > 1 { // each server of a JetStream cluster needs a route
+			routes = fmt.Sprintf("routes: [%q]", "nats://"+advertised(nodes[1]))
 		}
 		config := fmt.Sprintf("listen: %q\n%s\n", n.nats, tls)
 		if f.jetStream {
-			config += fmt.Sprintf("jetstream {store_dir: %q, sync_interval: always}\n", n.dir)
+			config += fmt.Sprintf("server_name: %s\njetstream {store_dir: %q, sync_interval: always}\n", n.id, n.dir)
 		}
 		if len(nodes) > 1 {
 			config += fmt.Sprintf("cluster {\nname: bench\nlisten: %q\nadvertise: %q\n%s\n%s\n}\n", n.peer,

@@ -20,7 +20,7 @@ const (
 
 // standalone lists the suites whose blocks state their own origin, and that no chart sums up. Each can be
 // rendered without the others, and the others without it.
-var standalone = []string{equalSuite, rmrSuite, "scale", linksSuite}
+var standalone = []string{equalSuite, rmrSuite, "scale", linksSuite, groupsSuite}
 
 // errIncomplete is returned if rows lack results. A page without them could hide where floe is behind.
 var errIncomplete = errors.New("nothing was written, because these rows have no result")
