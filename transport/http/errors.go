@@ -101,6 +101,9 @@ func wireError(err error) *api.Error {
 	if refusal, ok := errors.AsType[*standing.Refusal](err); ok {
 		return refusalError(refusal)
 	}
+	if refusal, ok := errors.AsType[*fsm.Refusal](err); ok && refusal.Kind == fsm.ErrVersion { // it has no name to quote
+		return &api.Error{Kind: api.Version, Message: refusal.Detail}
+	}
 	var syntax *routing.SyntaxError
 	if errors.As(err, &syntax) {
 		return &api.Error{Kind: api.BadRequest, Message: err.Error(), Line: syntax.Line()}

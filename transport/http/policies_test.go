@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -73,5 +74,21 @@ func TestPublishOnDurableTopicReportsWhatIsNotStored(t *testing.T) {
 			}
 			serveAll(t, h, []string{"504 " + request})
 		})
+	}
+}
+
+func TestGroupIsRefusedWhileANodeIsOlder(t *testing.T) {
+	g := apitest.EmptyGroup()
+	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.AutomaticVersion},
+		fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
+		fsm.SetMember{Member: fsm.Member{ID: "old", Incarnation: 1, Supports: fsm.AutomaticVersion}})
+	h := floehttp.New(floehttp.Config{Group: g, Nodes: &nodes{}}).Handler()
+	const group, want = `{"topic":"a","name":"g"}`, `"message":"queue groups need cluster version 10; .*older release: old"`
+	for path, body := range map[string]string{"/v1/groups": group, "/v1/groups/plan": group, "/v1/apply": `{"script":"group add a g"}`} {
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequest("POST", "http://localhost"+path, strings.NewReader(body)))
+		if w.Code != http.StatusConflict || !regexp.MustCompile(want).MatchString(w.Body.String()) {
+			t.Errorf("%s: %d %s", path, w.Code, w.Body)
+		}
 	}
 }

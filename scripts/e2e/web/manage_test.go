@@ -21,6 +21,18 @@ func TestPageGoesBackAndForward(t *testing.T) {
 	runBrowser(t, "backAndForward", n, nil)
 }
 
+func TestPageShowsAndRemovesAQueueGroup(t *testing.T) {
+	needs.Heavy(t)
+	t.Parallel()
+	n := floetest.StartNode(t, "n1")
+	apply(t, n, "create orders; policy set orders --durable; group add orders billing")
+	n.Must("pub", "orders", "one")
+	runBrowser(t, "queueGroup", n, nil)
+	if got := n.Must("group", "list"); strings.Contains(got, "billing") {
+		t.Errorf("the group remains: %s", got)
+	}
+}
+
 const markup = `<img src=x onerror=alert(1)><b>größer</b>`
 
 // brokenSubscriber fails on every event until it is repaired.

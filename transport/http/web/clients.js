@@ -141,7 +141,8 @@ export class Clients {
   }
 
   /**
-   * Disconnects a client. An Ice subscriber has no connection of its own, so it is unsubscribed. A queue group is removed.
+   * Disconnects a client. An Ice subscriber has no connection of its own, so it is unsubscribed.
+   * A queue group is removed.
    * @param {Client} c
    */
   async #remove(c) {
@@ -217,7 +218,7 @@ function cells(c) {
       number(whole(c.dropped), c.dropped ? 'bad' : '')];
   return [
     el('div', {}, called(c.name || c.id), el('p', { class: 'note' }, about && short(about, 60))),
-    number((protocolNames[c.protocol] ?? c.protocol) + (c.kind === 'connection' || c.kind === 'group' ? '' : ` ${c.kind}`)),
+    number((protocolNames[c.protocol] ?? c.protocol) + (['connection', 'group'].includes(c.kind) ? '' : ` ${c.kind}`)),
     c.node && plain(c.node), c.address && plain(c.address),
     c.principal ? plain(c.principal) : number(c.kind === 'group' ? '' : 'anonymous', 'dim'),
     subscriptions(c), ...counters,

@@ -34,7 +34,8 @@ export function consequences(plan) {
  * Describes a queue group that is added or removed.
  * @param {Change} c
  */
-export const groupLine = (c) => `${c.op === 'subscribe' ? '+' : '−'} queue group “${plain(c.group ?? '')}” of “${plain(c.from)}”`;
+export const groupLine = (c) =>
+  `${c.op === 'subscribe' ? '+' : '−'} queue group “${plain(c.group ?? '')}” of “${plain(c.from)}”`;
 
 /**
  * Asks a question about a DELETE request, and shows its plan. It throws if the node refuses the plan.
@@ -47,6 +48,7 @@ export async function confirmRemoval(question, path, query) {
   /** @type {Change[]} */
   const changes = data.changes ?? [];
   const links = changes.filter((c) => c.op === 'unlink').map((c) => `− link “${plain(c.from)}” to “${plain(c.to)}”`);
+  const groups = changes.filter((c) => c.group).map(groupLine);
   // A browser cuts a long question short, so the links come after the losses and warnings.
-  return confirm([question, ...changes.filter((c) => c.group).map(groupLine), ...consequences(data), ...links].join('\n'));
+  return confirm([question, ...groups, ...consequences(data), ...links].join('\n'));
 }

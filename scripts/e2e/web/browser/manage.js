@@ -68,6 +68,21 @@ exports.backAndForward = async (visit) => {
   await visit.done(page);
 };
 
+/** @param {Visit} visit */
+exports.queueGroup = async (visit) => {
+  const page = await visit.open({ hash: '#topics/orders' });
+  await holds(page, '#detail-body', '1 (1 queue group)', 'backlog 1');
+  assert.deepEqual(await page.locator('#detail-body .tag').allTextContents(), ['queue group']);
+  await page.getByLabel('Make changes').check();
+  assert.match(await answer(page, 'Destroy topic', false), /− queue group “billing” of “orders”/);
+  await tab(page, 'Clients');
+  await holds(page, '#client-list', 'billing', 'queue group');
+  assert.doesNotMatch(await page.locator('#client-list').innerText(), /anonymous|Ice/);
+  assert.match(await answer(page, 'Remove', true), /backlog: 1 durable event/);
+  await holds(page, '#client-said', 'Removed “billing”.');
+  await visit.done(page);
+};
+
 /**
  * @param {Visit} visit
  * @param {{markup: string, reader: string, manager: string, owner: string}} facts

@@ -143,3 +143,23 @@ func TestPreviewIsObeyedOrRefused(t *testing.T) {
 		t.Errorf("the plan of a token with a grant: %q", out)
 	}
 }
+
+func TestTerminalIsAskedBeforeTheFirstGroupAndBeforeItsEventsGo(t *testing.T) {
+	_, address := clitest.StartNode(t, "--stop-timeout", "100ms")
+	clitest.Runner(t, address, t.TempDir())(0, "create orders; policy set orders --durable", "apply", "-")
+	env := []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=1m", "XDG_STATE_HOME=" + t.TempDir(), "TERM=xterm"}
+	decline := func(command, reason string) {
+		s := clitest.StartOnPTY(t, env, "floe-bin", strings.Fields(command)...)
+		s.Expect(`(?s)` + reason + `.*continue\?`)
+		s.Send("n\r")
+		s.Expect("not confirmed")
+	}
+	decline("group add orders billing", "cluster version to 10")
+	decline("apply "+clitest.WriteTemp(t, "groups.txt", "group add orders billing"), "cluster version to 10")
+	if version := clitest.StatusOf(t, address).ClusterVersion; version != 9 {
+		t.Errorf("cluster version = %d, want 9", version)
+	}
+	clitest.MustRun(t, address, "group", "add", "orders", "billing")
+	clitest.MustRun(t, address, "pub", "orders", "one")
+	decline("group remove orders billing", "1 queued event")
+}
