@@ -10,6 +10,7 @@ import (
 	"floe/cluster"
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
+	"floe/topics"
 	"floe/transport/http/api"
 )
 
@@ -44,7 +45,7 @@ func newCluster(t *testing.T, content string) (*Cluster, *fixture) {
 	n1, n2 := newFixture(t, line("a", "local")), newFixture(t, content)
 	n1.ID = "n1"
 	n1.View = func() *fsm.View {
-		return &fsm.View{Members: []fsm.Member{{ID: "n1"}, {ID: "n2"}, {ID: "older"}, {ID: "silent"}}}
+		return &fsm.View{Graph: topics.New("IceStorm"), Members: []fsm.Member{{ID: "n1"}, {ID: "n2"}, {ID: "older"}, {ID: "silent"}}}
 	}
 	n2.ID = "n2"
 	n2.listed.Node = "n2"
