@@ -84,6 +84,8 @@ var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindDropGrant:       {`http.*: revoke the grant of 10.0.5.0/24$`},
 	fsm.KindSetPolicy:       {`http.*: set policy a.> --durable$`},
 	fsm.KindDropPolicy:      {`http.*: remove policy a.>$`},
+	fsm.KindAddGroup:        {`http.*: add group billing to A$`},
+	fsm.KindDropGroup:       {`http.*: remove group billing from A$`},
 	fsm.KindDropToken:       {`http.*: remove token \\".*\\"$`},
 
 	fsm.KindSetAccessDefault:  {`http.*: set the access default to allow$`},
@@ -188,6 +190,8 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	harness.SubscribeProxy(t, c.Nodes[1], "A", "cat/nobody:tcp -h "+c.Nodes[1].IP+" -p 9 -t 2000", map[string]string{"retryCount": "-1"})
 	c.Nodes[1].Must("policy", "set", "A", "--durable")
 	harness.SubscribeProxy(t, c.Nodes[1], "A", "cat/nobody:tcp -h "+c.Nodes[1].IP+" -p 8 -t 2000", nil)
+	c.Nodes[0].Must("group", "add", "A", "billing")
+	c.Nodes[1].Must("group", "remove", "A", "billing")
 	c.Nodes[2].Must("unsubscribe", "A", "cat/nobody")
 	changeOverIce(t, c.Nodes[1])
 	wantExit(t, c.Nodes[0].Floe("create", "A"), 1, "topic exists")
@@ -197,7 +201,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].WaitLog(`what="destroy I"`)
 	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
-	const changes = 42
+	const changes = 44
 	done := map[uint64]auditRecord{}
 	for i, n := range c.Nodes {
 		refused := 0
