@@ -13,7 +13,8 @@ import (
 
 // ageingEvents finds the receivers whose oldest event has waited for longer than any rule allows. A link gets longer,
 // because a burst may need minutes to cross a slow line.
-const ageingEvents = `floe_subscriber_oldest_seconds > 300 or floe_stream_oldest_seconds > 300 or floe_link_oldest_seconds > 840`
+const ageingEvents = `floe_subscriber_oldest_seconds > 300 or floe_group_oldest_seconds > 300
+	or floe_stream_oldest_seconds > 300 or floe_link_oldest_seconds > 840`
 
 // watchForSilentHarm checks, until the test ends, that an alert fires whenever floe status --check has kept failing, or a
 // receiver's oldest event has kept ageing.

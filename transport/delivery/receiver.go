@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -110,6 +111,9 @@ func (r *Receiver) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	}
 	if r.queue.durable && r.queue.inFlight == 0 {
 		r.failures.expectReply(time.Now())
+	}
+	if r.failures.state == retrying && errors.Is(r.failures.last.failure.Err, ErrNoWorker) {
+		r.reached() // a group's sender takes events only for a worker, which may need long for the first
 	}
 	return r.queue.Take(dst, r.failures.room(maxEvents, r.queue.inFlight), maxBytes)
 }

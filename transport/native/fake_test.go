@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -50,10 +52,11 @@ func (noIceOpener) Link(*delivery.Receiver, *topics.Topic, *topics.Link) deliver
 
 // stream is one end of an in-memory stream.
 type stream struct {
-	in, out chan []byte
-	closed  chan struct{}
-	once    *sync.Once
-	wrote   func(frame []byte)
+	in, out  chan []byte
+	closed   chan struct{}
+	once     *sync.Once
+	wrote    func(frame []byte)
+	timedOut atomic.Bool // selects the error after a close
 }
 
 func newStreams() (a, b *stream) {
@@ -67,6 +70,9 @@ func (s *stream) ReadFrame() ([]byte, error) {
 	case b := <-s.in:
 		return b, nil
 	case <-s.closed:
+		if s.timedOut.Load() {
+			return nil, os.ErrDeadlineExceeded
+		}
 		return nil, io.ErrUnexpectedEOF
 	}
 }

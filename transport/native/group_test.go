@@ -226,6 +226,8 @@ func TestWaitingInAWorkersBufferCostsNoTime(t *testing.T) {
 
 func TestInProgressExtendsAnEventAndThoseBehindIt(t *testing.T) {
 	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+		c.publish(0, "e", 3)
+		time.Sleep(time.Minute) // the group has no worker at first
 		c.work(at, "orders", func(_ context.Context, _ string, progress func()) string {
 			for range 10 {
 				time.Sleep(20 * time.Second)
@@ -233,7 +235,6 @@ func TestInProgressExtendsAnEventAndThoseBehindIt(t *testing.T) {
 			}
 			return "+ACK"
 		})
-		c.publish(0, "e", 3)
 		time.Sleep(150 * time.Second)
 		if got := c.findings(0); got != "[]" {
 			t.Errorf("findings: %s", got)

@@ -194,6 +194,8 @@ func TestBrokenStreamIsALossUnlessTheOtherNodeHasRestarted(t *testing.T) {
 					t.Errorf("losses: %s", got)
 				}
 				time.Sleep(lossShown)
+				connect(t, n2, "b") // a later acknowledgement must not renew the report
+				virtual.Wait()
 				if got := n2.Losses(); got != nil {
 					t.Errorf("after ten minutes: %q", got)
 				}
@@ -224,6 +226,28 @@ func TestStopReportsTheEventsBehindAStalledStreamOnly(t *testing.T) {
 			n.Drain(ctx)
 			if got := fmt.Sprint(hub.Findings()); strings.Contains(got, "events_lost 3 queued events were dropped") != stalled {
 				t.Errorf("stalled %t: %s", stalled, got)
+			}
+		})
+	}
+}
+
+func TestTimeoutIsALossAtOnceUnlessNoSubscriberCanMissEvents(t *testing.T) {
+	for subscription, lost := range map[string]bool{"A": true, "A undeclared": true, "* billing": true, "A billing": false} {
+		virtual.Test(t, func(t *testing.T) {
+			net, at2 := newNet(t, newGroup(t, "A")), new(stalls)
+			net.group.do(t, fsm.RaiseVersion{Version: fsm.Version10})
+			net.group.do(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "A", Durable: true}})
+			net.group.do(t, fsm.AddGroup{Topic: "A", Name: "billing"})
+			net.start("n1")
+			n2 := net.start("n2", at2.configure)
+			connect(t, n2, subscription)
+			at2.set(true)
+			time.Sleep(16 * time.Second)
+			at2.streams[0].timedOut.Store(true)
+			net.setCut("n1", true)
+			virtual.Wait()
+			if losses, problems := n2.Losses(), n2.Problems(); (losses != nil) != lost || problems == nil {
+				t.Errorf("%s: losses %q, problems %q", subscription, losses, problems)
 			}
 		})
 	}

@@ -90,6 +90,24 @@ func (l *line) pump(ctx context.Context, number int, from, to net.Conn) {
 	}
 }
 
+func TestStreamResumesAfterBothEndsHaveStalled(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		server, client := openPort(t, Config{}), newClient(t, Options{})
+		defer client.Close()
+		server.ServeStreams(discardFrames)
+		l := newLine(t, server.Advertised())
+		s, err := client.OpenStream(t.Context(), l.Addr().String(), "events", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second) // for the opening frame
+		l.cut(15 * time.Second)
+		time.AfterFunc(time.Minute, s.Abort)
+		defer wantElapsed(t, time.Now(), time.Minute)
+		s.ReadFrame()
+	})
+}
+
 func TestStalledStreamResumesWithinARecord(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, client := openPort(t, Config{}), newClient(t, Options{})

@@ -57,6 +57,11 @@ func TestKernelTimeoutOfAStreamIsTheSendTimeout(t *testing.T) {
 		if want := int(opts.SendTimeout.Milliseconds()); got != want || err != nil {
 			t.Errorf("TCP_USER_TIMEOUT at %s = %d ms, %v, want %d", nc.LocalAddr(), got, err, want)
 		}
+		const tcpRTOMax = 44 // since Linux 6.15
+		raw.Control(func(fd uintptr) { got, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, tcpRTOMax) })
+		if err == nil && got != 1000 {
+			t.Errorf("TCP_RTO_MAX_MS at %s = %d, want 1000", nc.LocalAddr(), got)
+		}
 	}
 }
 
