@@ -54,7 +54,7 @@ func TestPromotionChecksIncarnationAndVersion(t *testing.T) {
 		joiner := c.Add()
 		for name, change := range map[string]func(*cluster.Hello){
 			"another incarnation": func(h *cluster.Hello) { h.Incarnation-- },
-			"an older version":    func(h *cluster.Hello) { h.Supports-- },
+			"an older version":    func(h *cluster.Hello) { h.Supports = fsm.AutomaticVersion - 1 },
 		} {
 			joiner.RewriteHello(change)
 			c.Network.HealAll()

@@ -9,10 +9,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/peers"
 )
 
 // promtool runs Prometheus's promtool in the directory of the alert rules.
@@ -127,6 +129,7 @@ func TestPrometheusScrapesClusterAndAlertsOnKilledNode(t *testing.T) {
 	n.Must("link", "A", "--to-messages", "1000")
 	subscribe(t, n, "B")
 	generateRMRTraffic(t, n)
+	leaveBacklogsOfAGroupAndAStream(t, n)
 	targets := []string{metrics}
 	for _, node := range c.Nodes {
 		targets = append(targets, node.HTTP())
@@ -173,6 +176,27 @@ func TestPrometheusScrapesClusterAndAlertsOnKilledNode(t *testing.T) {
 	c.Restart()
 	p.awaitValue(quiet, 0)
 	secured.Stop()
+}
+
+// leaveBacklogsOfAGroupAndAStream makes a node export the metrics that exist only with such a backlog.
+func leaveBacklogsOfAGroupAndAStream(t *testing.T, n *floetest.Node) {
+	n.Must("create", "durable", "streamed")
+	n.Must("policy", "set", "durable", "--durable")
+	n.Must("group", "add", "durable", "billing")
+	n.Must("pub", "durable", "hello")
+	reader := peers.Server(t, floetest.Binary(), "sub", "streamed", "--addr", n.HTTP())
+	floetest.Eventually(t, floetest.Patience, func() error {
+		if list := n.Must("clients", "--topic", "streamed"); !strings.Contains(list, "http") {
+			return fmt.Errorf("the reader has not subscribed:\n%s", list)
+		}
+		return nil
+	})
+	reader.Signal(syscall.SIGSTOP)
+	t.Cleanup(reader.Kill)
+	lines := strings.Repeat(strings.Repeat("x", 1000)+"\n", 20_000)
+	if out := floetest.FloeInput(t, lines, "pub", "streamed", "--lines", "--addr", n.HTTP(), "--timeout", "1m"); out.Exit != 0 {
+		t.Fatal(out)
+	}
 }
 
 // checkNames checks that Prometheus has every metric that the dashboard and the rules use, and that it accepts the
