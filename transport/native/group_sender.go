@@ -14,7 +14,7 @@ import (
 
 // A node has at most this many events and bytes in flight for each durable queue group. One event may be larger.
 const (
-	groupWindow      = 64
+	groupWindow      = 256
 	groupWindowBytes = 8 << 20
 )
 
