@@ -15,6 +15,7 @@ var (
 	_ delivery.Finisher                          = (*subscriber)(nil)
 	_ interface{ FlushDelay() time.Duration }    = (*subscriber)(nil)
 	_ interface{ CrashNote() []byte }            = (*subscriber)(nil)
+	_ interface{ Datagram() bool }               = (*subscriber)(nil)
 	_ interface{ MaxTail() int }                 = (*subscriber)(nil)
 	_ interface{ MaxTail() int }                 = (*link)(nil)
 	_ interface{ MaxTail() int }                 = lanes(nil)

@@ -39,17 +39,27 @@ type recordedLine struct {
 	Topic *string `json:"topic"`
 }
 
-func (r *recording) parse(text []byte) (replayStep, error) {
+func (l *recordedLine) hasPayload() bool { return l.Data != nil || l.Text != "" }
+
+// startStep decodes a line, and returns it with a step that has only its losses. A blank or invalid line is nil.
+func startStep(text []byte) (*recordedLine, replayStep, error) {
 	text = trimRecorded(text)
 	if len(text) == 0 {
-		return replayStep{}, nil
+		return nil, replayStep{}, nil
 	}
 	line, err := decodeRecorded(text)
 	if err != nil {
-		return replayStep{}, err
+		return nil, replayStep{}, err
 	}
-	ev, step := &line.Publish, replayStep{losses: losses{line.Missed, line.Gap}}
-	hasPayload := ev.Data != nil || ev.Text != ""
+	return line, replayStep{losses: losses{line.Missed, line.Gap}}, nil
+}
+
+func (r *recording) parse(text []byte) (replayStep, error) {
+	line, step, err := startStep(text)
+	if line == nil {
+		return step, err
+	}
+	ev, hasPayload := &line.Publish, line.hasPayload()
 	switch isEvent := hasPayload || ev.Args != nil || ev.Operation != ""; {
 	case line.Topic != nil:
 		ev.Topic = *line.Topic

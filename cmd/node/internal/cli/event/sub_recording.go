@@ -85,16 +85,11 @@ func (p *eventPrinter) reportAbsent(to client.Subscription, seen map[string]bool
 
 // parseRecorded is like recording.parse, but keeps the copies from links and all recorded fields.
 func (p *eventPrinter) parseRecorded(text []byte) (replayStep, error) {
-	text = trimRecorded(text)
-	if len(text) == 0 {
-		return replayStep{}, nil
+	line, step, err := startStep(text)
+	if line == nil {
+		return step, err
 	}
-	line, err := decodeRecorded(text)
-	if err != nil {
-		return replayStep{}, err
-	}
-	ev, step := &line.Publish, replayStep{losses: losses{line.Missed, line.Gap}}
-	hasPayload := ev.Data != nil || ev.Text != ""
+	ev, hasPayload := &line.Publish, line.hasPayload()
 	if isEvent := hasPayload || ev.Args != nil || ev.Operation != "" || line.Topic != nil || ev.Subject != ""; !isEvent {
 		if step.losses == (losses{}) {
 			return step, errors.New("the line has no event")
