@@ -77,11 +77,15 @@ func (c *Client) Restore(ctx context.Context, open func() io.Reader, size int64)
 }
 
 // RestoreWithAccess is like Restore, but also adds the backup's tokens and grants to those of the cluster.
+//
+// Deprecated: Use [Client.RestoreWith] with [RestoreOptions.Access].
 func (c *Client) RestoreWithAccess(ctx context.Context, open func() io.Reader, size int64) (api.Restored, error) {
 	return c.RestoreWith(ctx, open, size, RestoreOptions{Access: true})
 }
 
 // RestoreReplacing is like Restore or RestoreWithAccess, but also replaces the state of a cluster that is not empty.
+//
+// Deprecated: Use [Client.RestoreWith] with [RestoreOptions.Replace].
 func (c *Client) RestoreReplacing(ctx context.Context, open func() io.Reader, size int64, withAccess bool) (api.Restored, error) {
 	return c.RestoreWith(ctx, open, size, RestoreOptions{Access: withAccess, Replace: true})
 }

@@ -1,5 +1,13 @@
 // Package client is the Go client of floe's HTTP API. Start with [New] and [Config].
 //
+// Most programs need only these methods. The others serve the floe command's administrative tasks.
+//
+//   - [Client.Publish] publishes one event, and [Client.NewPublisher] publishes many in few requests.
+//   - [Client.Subscribe] receives the events of topics, and [Client.SubscribeTo] also takes patterns.
+//   - [Client.Create] and [Client.Link] add a topic or a link, and [Client.Apply] runs a script of such changes.
+//   - [Client.Topics] lists the topics, and [Client.Watch] reports each change to the configuration.
+//   - [Client.Close] closes idle connections.
+//
 // A client tries the configured nodes in order. It skips a node that refuses the connection immediately, and an
 // unresponsive one after its share of the timeout. Later calls and streams start at the address after an unresponsive
 // node, so keep one client for all calls. Before it sends a change, it checks that the node responds, so that a dead

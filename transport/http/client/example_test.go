@@ -86,6 +86,32 @@ func ExampleClient_NewPublisher() {
 	// two
 }
 
+// A watch reports changes to the configuration, not events. Save an event's Index to resume after it later.
+func ExampleClient_Watch() {
+	addresses, stop := startCluster()
+	defer stop()
+	ctx := context.Background()
+	c := client.New(client.Config{Addresses: addresses})
+	defer c.Close()
+	start := must(c.Status(ctx)).AppliedIndex
+
+	must(c.Create(ctx, "weather"))
+
+	watch := c.Watch(ctx, &start)
+	defer watch.Close()
+	for {
+		next := must(watch.Next())
+		if next.Gap != nil {
+			log.Fatal("the history no longer has all changes; read the topics again")
+		}
+		if change := next.Change; change != nil && len(change.Graph) > 0 {
+			fmt.Println(change.Graph[0].Op, change.Graph[0].From)
+			return
+		}
+	}
+	// Output: create weather
+}
+
 // startCluster runs floe dev, and returns the HTTP addresses of its nodes. It builds floe unless FLOE_TEST_BINARY names
 // the program.
 func startCluster() (addresses []string, stop func()) {
