@@ -35,6 +35,14 @@ func TestPageShowsAndRemovesAQueueGroup(t *testing.T) {
 
 const markup = `<img src=x onerror=alert(1)><b>größer</b>`
 
+func TestPageMarksAndLinksTheTopicOfAProblem(t *testing.T) {
+	needs.Heavy(t)
+	t.Parallel()
+	n := floetest.StartNode(t, "n1")
+	n.Must("create", markup, "audit")
+	runBrowser(t, "findings", n, map[string]any{"markup": markup})
+}
+
 // brokenSubscriber fails on every event until it is repaired.
 type brokenSubscriber struct {
 	repaired atomic.Bool

@@ -2,7 +2,7 @@
 
 import { showAccess } from './access.js';
 import { look, Refused, token, useToken } from './api.js';
-import { byID, el, fill, lasting, plain, plural, short, write } from './dom.js';
+import { byID, el, lasting, plain, plural, short, write } from './dom.js';
 import { Clients } from './clients.js';
 import { apps, history } from './cluster.js';
 import { createForm } from './change.js';
@@ -12,6 +12,8 @@ import { revertForm } from './revert.js';
 import { Rates } from './rates.js';
 import { Routes } from './routes.js';
 import { Topics } from './topics.js';
+import { FailedCounts, topicLink, topicProblems, topicsLine } from './troubles.js';
+import { patch } from './view.js';
 
 const every = 2000; // milliseconds between two questions
 const many = 1000; // of what is asked for each time; more are only every so many times:
@@ -21,6 +23,7 @@ const views = ['topics', 'clients', 'routes', 'apps', 'nodes', 'access', 'histor
 
 const page = {
   rates: new Rates(),
+  failedCounts: new FailedCounts(),
   editing: false,
   view: 'topics',
   turn: 0,
@@ -31,6 +34,15 @@ const page = {
     if (hash === (location.hash || '#topics')) return;
     if (replace) window.history.replaceState(null, '', hash);
     else window.history.pushState(null, '', hash);
+  },
+
+  // retitle names the number of problems, the selected topic, the view and the node in the window's title.
+  retitle() {
+    const topic = page.view === 'topics' ? page.topics.selected : undefined;
+    const parts = [byID('tab-' + page.view).firstChild.textContent, page.status ? `floe ${page.status.node}` : 'floe'];
+    if (topic !== undefined) parts.unshift(short(topic, 40));
+    const count = page.status?.problems.length;
+    document.title = (count ? `(${count}) ` : '') + parts.join(' · ');
   },
 
   // refused notes that a call was not allowed.
@@ -64,6 +76,7 @@ async function ask() {
       page.topics.take((await look('/v1/graph')).data);
       page.index = status.applied_index;
     }
+    page.failedCounts.poll(status); // the next turn shows the result
     await figures();
     await inSight();
     problems(status.problems);
@@ -109,29 +122,38 @@ function head(s) {
   const age = s.contact_age_seconds;
   const late = s.node !== s.leader && (age < 0 || age > 5) ? age < 0 ? ', no leader contact yet' : `, no leader contact for ${lasting(age)}` : '';
   write(byID('where'), `node ${plain(s.node)} · ${s.leader ? 'leader ' + plain(s.leader) : 'no leader'} · index ${s.applied_index}${late}`);
-  document.title = `floe ${s.node}` + (s.problems.length ? ` (${s.problems.length})` : '');
+  page.retitle();
 }
 
 function problems(all, e) {
   const said = [];
   if (e) said.push((e.words ?? 'This page failed: ' + e.message) + (e.status === 0 && page.last ? ` The data shown is ${lasting((performance.now() - page.last) / 1000)} old.` : ''));
-  said.push(...all, ...failing());
+  const topics = new Map(topicProblems(page.status).map((f) => [f.text, f.topic]));
+  const line = (text) => el('li', {}, ...exists(topics.get(text)) ? [topicLink(topics.get(text), showTopic), ' · '] : [], plain(text));
+  const lines = [...said.map(line), ...troubledTopics(), ...all.map(line)];
   const box = byID('problems');
   const warnings = page.status?.warnings?.length ?? 0;
   write(byID('tab-nodes').querySelector('.tag'), warnings ? plural(warnings, 'warning') : '');
-  const text = said.join('\n');
-  if (box.said === text) return;
-  box.said = text;
-  box.className = said.length ? 'wrong' : 'fine';
-  fill(box, said.length ? el('ul', {}, ...said.map((p) => el('li', {}, plain(p)))) : el('p', {}, 'No problems.'));
+  box.className = lines.length ? 'wrong' : 'fine';
+  patch(box, lines.length ? el('ul', {}, ...lines) : el('p', {}, 'No problems.'));
 }
 
-// failing says of which topics receivers can't be reached.
-function failing() {
-  const bad = [...page.rates.topics.values()].filter((t) => t.failing > 0);
-  if (!bad.length) return [];
-  const n = bad.reduce((sum, t) => sum + t.failing, 0);
-  return [`${plural(n, 'receiver')} can’t be reached, on ${bad.slice(0, 5).map((t) => `“${short(t.name, 40)}”`).join(', ')}${bad.length > 5 ? ` and ${bad.length - 5} more topics` : ''}; select a topic for details.`];
+// exists reports whether a topic can be shown. Its problems can outlast it.
+const exists = (topic) => page.topics.model.names.has(topic);
+
+function showTopic(name) {
+  open('topics');
+  page.topics.pick(name, true);
+}
+
+// troubledTopics returns the banner's lines that link to topics with failed events or unreachable receivers.
+function troubledTopics() {
+  const failing = [...page.rates.topics.values()].filter((t) => t.failing > 0).map((t) => [t.name, t.failing]);
+  const failed = [...page.failedCounts.byTopic].filter(([name]) => exists(name));
+  return [
+    topicsLine(new Map(failed), (n) => `${plural(n, 'event')} failed`, showTopic),
+    topicsLine(new Map(failing), (n) => `${plural(n, 'receiver')} can’t be reached`, showTopic),
+  ].filter(Boolean);
 }
 
 function open(view) {
@@ -144,6 +166,7 @@ function open(view) {
     tab.tabIndex = on ? 0 : -1;
     byID(v).hidden = !on;
   }
+  page.retitle();
   again();
 }
 
@@ -194,6 +217,7 @@ function tools() {
     write(byID('token'), token() === '' ? 'Token …' : 'Token ✓');
     featureTest();
     page.topics.failed.select(page.topics.selected); // forgets what the previous token could read, or was denied
+    page.failedCounts = new FailedCounts();
     page.now();
   });
   write(byID('token'), token() === '' ? 'Token …' : 'Token ✓');

@@ -11,6 +11,7 @@ import { countedTopics } from './rates.js';
 import { Rows } from './rows.js';
 import { destroyButton, linkForm, unlink } from './change.js';
 import { Trace } from './trace.js';
+import { topicProblems } from './troubles.js';
 import { patch } from './view.js';
 
 const shownMost = 200; // subscribers that are shown in full
@@ -21,6 +22,7 @@ export class Topics {
   constructor(page) {
     this.page = page;
     this.incoming = []; // the links from other clusters to the selected topic
+    this.troubled = new Set(); // the topics that the status names in a problem
     this.model = modelOf({ topics: [], links: [] });
     this.list = new Rows(byID('topic-list'), {
       label: 'Topics', height: 34, columns: 'topic', key: (name) => name,
@@ -36,11 +38,10 @@ export class Topics {
 
   row(name) {
     const f = this.page.rates.topic(name);
-    const trouble = f.failing ? `${f.failing} failing` : f.lost > 0 ? 'drops' : '';
-    const backlog = f.queued > 0 ? `${amount(f.queued)} queued` : '';
-    const state = trouble ? el('span', { class: 'warn', title: trouble }, `⚠ ${backlog || trouble}`) : el('span', { class: 'dim' }, backlog);
-    return [called(name), state, el('span', { class: 'rate' }, rate(this.page.rates.flow(name)))];
+    return [called(name), mark(f, this.failedEvents(name), this.troubled.has(name)), el('span', { class: 'rate' }, rate(this.page.rates.flow(name)))];
   }
+
+  failedEvents(name) { return this.page.failedCounts.byTopic.get(name) ?? 0; }
 
   // take takes an answer of GET /v1/graph.
   take(graph) {
@@ -57,7 +58,7 @@ export class Topics {
     const order = byID('topic-order').value;
     let names = this.model.topics.map((t) => t.name);
     if (want) names = names.filter((n) => n.toLowerCase().includes(want) || plain(n).toLowerCase().includes(want));
-    const of = (n) => { const f = this.page.rates.topic(n); return order === 'rate' ? this.page.rates.flow(n) : f.failing * 1e9 + f.lost * 1e3 + f.queued; };
+    const of = (n) => { const f = this.page.rates.topic(n); return order === 'rate' ? this.page.rates.flow(n) : (f.failing + this.failedEvents(n) + Number(this.troubled.has(n))) * 1e9 + f.lost * 1e3 + f.queued; };
     if (order !== 'name') names = names.map((n) => [n, of(n)]).sort((a, b) => b[1] - a[1]).map(([n]) => n);
     this.list.show(names);
     byID('topic-count').textContent = names.length === this.model.topics.length ? whole(names.length) : `${whole(names.length)} of ${whole(this.model.topics.length)}`;
@@ -65,6 +66,7 @@ export class Topics {
 
   // tick shows new rates.
   tick() {
+    this.troubled = new Set(topicProblems(this.page.status).map((f) => f.topic));
     if (byID('topic-order').value !== 'name') this.refill();
     else this.list.paint();
     this.redraw();
@@ -89,6 +91,7 @@ export class Topics {
   show(name, into) {
     if (name === this.selected) return;
     this.selected = name;
+    this.page.retitle();
     this.answer = this.clients = undefined;
     this.events.select(name);
     this.failed.select(name);
@@ -198,6 +201,14 @@ export class Topics {
       el('p', { class: 'note' }, `${whole(r.forwarded || (told?.forwarded ?? 0))} events forwarded`),
       told?.state ? state(told, this.page.status?.node) : null);
   }
+}
+
+// mark shows a topic's problem or backlog in the list.
+function mark(f, failedEvents, troubled) {
+  if (failedEvents) return el('span', { class: 'warn' }, `⚠ ${amount(failedEvents)} failed`);
+  const trouble = f.failing ? `${f.failing} failing` : f.lost > 0 ? 'drops' : troubled ? 'problem' : '';
+  const backlog = f.queued > 0 ? `${amount(f.queued)} queued` : '';
+  return trouble ? el('span', { class: 'warn', title: trouble }, `⚠ ${backlog || trouble}`) : el('span', { class: 'dim' }, backlog);
 }
 
 const few = (links) => links.length > shownMost ? el('p', { class: 'note' }, `The first ${shownMost} are shown.`) : null;

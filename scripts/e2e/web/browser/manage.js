@@ -49,6 +49,7 @@ exports.backAndForward = async (visit) => {
   await tab(page, 'Clients');
   await page.locator('#client-topic').pressSequentially('orders');
   await tab(page, 'Nodes');
+  assert.match(await page.title(), /^Nodes · floe/);
   const topic = (/** @type {string} */ name) => () => page.locator('#detail h2', { hasText: name }).waitFor();
   const clients = async () => {
     await page.locator('#clients').waitFor();
@@ -68,6 +69,32 @@ exports.backAndForward = async (visit) => {
   await visit.done(page);
 };
 
+/**
+ * The status names one topic in a problem, one in a warning, and one that no longer exists.
+ * @param {Visit} visit
+ * @param {{markup: string}} facts
+ */
+exports.findings = async (visit, { markup }) => {
+  const page = await visit.open({ hash: '#nodes' });
+  const findings = [
+    { code: 'events_lost', warning: false, topic: markup, text: 'first problem' },
+    { code: 'events_lost', warning: false, topic: 'destroyed', text: 'second problem' },
+    { code: 'backlog', warning: true, topic: 'audit', text: 'a warning' },
+  ];
+  await page.route('**/v1/status*', async (route) => {
+    const status = await (await route.fetch()).json();
+    await route.fulfill({ json: { ...status, findings, problems: ['first problem', 'second problem'] } });
+  });
+  await holds(page, '#problems', 'first problem', 'second problem');
+  await page.locator('#problems a').click(); // fails if there are several
+  await holds(page, '#detail h2', markup);
+  await holds(page, '#topic-list', '⚠ problem');
+  const marked = page.locator('#topic-list .row', { hasText: '⚠' }).locator('.name');
+  assert.deepEqual(await marked.allTextContents(), [markup]);
+  assert.equal(await page.locator('#problems img, #problems b').count(), 0);
+  await visit.done(page);
+};
+
 /** @param {Visit} visit */
 exports.queueGroup = async (visit) => {
   const page = await visit.open({ hash: '#topics/orders' });
@@ -83,6 +110,33 @@ exports.queueGroup = async (visit) => {
   await visit.done(page);
 };
 
+/** @param {Page} page */
+const failedLine = (page) => page.locator('#problems li', { hasText: /^\d+ events failed, on/ });
+
+/**
+ * Checks that only the topic with failed events is marked, and that the banner leads to it from another view.
+ * @param {Visit} visit
+ * @param {Page} page
+ */
+async function followBanner(visit, page) {
+  await holds(page, '#topic-list', '⚠ 4 failed');
+  await holds(page, '#problems', '4 events failed, on orders.');
+  const marked = page.locator('#topic-list .row', { hasText: 'failed' }).locator('.name');
+  assert.deepEqual(await marked.allTextContents(), ['orders']);
+  for (const width of [360, 1280]) {
+    await page.setViewportSize({ width, height: 800 });
+    await button(page, 'Close').click();
+    await page.locator('#problems').evaluate((banner) => banner.scrollIntoView({ block: 'end' }));
+    await visit.shot(page, `marked-${width}`);
+    await tab(page, 'Routes');
+    assert.match(await page.title(), /^\(\d+\) Routes · floe n1$/);
+    await failedLine(page).getByRole('link', { name: 'orders' }).click();
+    assert.match(await page.title(), /^\(\d+\) orders · Topics · floe n1$/);
+    assert.equal(new URL(page.url()).hash, '#topics/orders');
+    await holds(page, '#failed', 'Failed events 4');
+  }
+}
+
 /**
  * @param {Visit} visit
  * @param {{markup: string, reader: string, manager: string, owner: string}} facts
@@ -92,6 +146,7 @@ exports.failedEvents = async (visit, { markup, reader, manager, owner }) => {
   const billing = page.locator('#failed .item', { hasText: 'billing' });
   await useToken(page, owner);
   await holds(page, '#failed', 'Failed events 4', '<i>shipping', '2 events on node n1');
+  await followBanner(visit, page);
   for (const name of ['Replay', 'Discard', 'Destroy topic']) assert.equal(await button(page, name).count(), 0, name);
   await button(billing, 'Show').click();
   await holds(page, '#failed-events', markup, 'second', 'floe.id');
@@ -109,6 +164,7 @@ exports.failedEvents = async (visit, { markup, reader, manager, owner }) => {
   await useToken(page, reader);
   await holds(page, '#failed', 'Permission denied');
   assert.equal(await page.locator('#failed .item, #failed .event').count(), 0, 'left from the previous token');
+  await failedLine(page).waitFor({ state: 'detached' });
   await button(page, 'Destroy topic').click();
   await holds(page, '#detail-form', 'Permission denied');
   await visit.shot(page, 'failed-denied');
@@ -128,6 +184,8 @@ exports.failedEvents = async (visit, { markup, reader, manager, owner }) => {
   await answer(page, 'Discard', true);
   await holds(page, '#failed', 'Discarded 2 events.', 'Failed events 0');
   await holds(page, '#detail-body', '2 delivered');
+  await failedLine(page).waitFor({ state: 'detached' });
+  await page.locator('#topic-list .row', { hasText: 'failed' }).waitFor({ state: 'detached' });
 
   const plan = await answer(page, 'Destroy topic', false);
   for (const loss of ['subscriber “billing”', 'link “orders” to “audit”', 'link “shop” to “orders”']) {

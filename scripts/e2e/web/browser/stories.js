@@ -157,7 +157,7 @@ async function names(visit, facts) {
   }
   assert.equal(await page.locator('script').count(), 1);
   assert.equal(await page.locator('main img, main b').count(), 0);
-  assert.match(await page.title(), /^floe n1/);
+  assert.match(await page.title(), / · Topics · floe n1$/);
   await visit.done(page);
 }
 
