@@ -61,6 +61,7 @@ const (
 	verdictTerminated verdict = 'T'
 	verdictWorking    verdict = 'W' // the event's time starts again
 	verdictGone       verdict = 'G' // the worker has disconnected, or no member took the event
+	verdictReturned   verdict = 'R' // no answer can come, but the event is not the likely cause
 )
 
 // verdictOf interprets a worker's answer. Libraries differ in what they send, so anything else acknowledges.
@@ -103,8 +104,8 @@ func (all *attempts) remove(a *attempt) {
 	delete(all.byToken, a.token)
 }
 
-// failVia fails the attempts at other nodes that can get no answer any more. Native.mu must not be held.
-func (all *attempts) failVia(broken func(*outlet) bool) {
+// returnVia ends the attempts at other nodes that can get no answer any more. Native.mu must not be held.
+func (all *attempts) returnVia(broken func(*outlet) bool) {
 	var lost []*attempt
 	all.mu.Lock()
 	for _, a := range all.byToken {
@@ -114,11 +115,11 @@ func (all *attempts) failVia(broken func(*outlet) bool) {
 	}
 	all.mu.Unlock()
 	for _, a := range lost {
-		a.sender.conclude(a, verdictGone, nil)
+		a.sender.conclude(a, verdictReturned, nil)
 	}
 }
 
-// answer passes a verdict to the node that made the attempt. If there is no stream to that node, the attempt has failed
+// answer passes a verdict to the node that made the attempt. If there is no stream to that node, the attempt has ended
 // there. b may be nil.
 func (n *Native) answer(origin []byte, t token, v verdict, b *delivery.Burst) {
 	if string(origin) == n.origin {

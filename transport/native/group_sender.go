@@ -2,6 +2,7 @@ package native
 
 import (
 	"errors"
+	"hash/crc32"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -57,6 +58,8 @@ type groupSender struct {
 	attempts []*attempt  // oldest first
 	inFlight int         // attempts that are not overdue
 	bytes    int         // of those
+	refusing *site       // the source of the last Nak, if any; only its via is set
+	excused  []uint32    // checksums of the last events that were returned
 	timer    *time.Timer // expires no later than the first deadline; nil if it is not running
 }
 
@@ -145,6 +148,7 @@ func (s *groupSender) room() (events, bytes int) {
 }
 
 // findSites sets s.sites from the router's matches. Nodes behind a stalled stream count only if there is no other.
+// The order is random, except that the source of the last Nak comes last.
 func (s *groupSender) findSites() {
 	s.sites = s.sites[:0]
 	for _, member := range s.router.matches {
@@ -171,6 +175,12 @@ func (s *groupSender) findSites() {
 			s.sites[i].load++
 		}
 	}
+	if s.refusing == nil {
+		return
+	}
+	if i, last := s.siteOf(s.refusing.via), len(s.sites)-1; i >= 0 {
+		s.sites[i], s.sites[last] = s.sites[last], s.sites[i]
+	}
 }
 
 func (s *groupSender) siteOf(via *outlet) int {
@@ -195,7 +205,7 @@ func (n *Native) pathTo(o *outlet) (answers, stalled bool) {
 	return in != nil && in.acked > 0, in.isStalled() || o.stall.active.Load()
 }
 
-// deliver sends an event to the node with the fewest attempts per member.
+// deliver sends an event to the first node with the fewest attempts per member.
 func (s *groupSender) deliver(ev *delivery.Event) {
 	at := &s.sites[0]
 	for i := range s.sites {
@@ -263,6 +273,9 @@ func (s *groupSender) conclude(a *attempt, v verdict, b *delivery.Burst) {
 	}
 	s.mu.Lock()
 	ev := s.release(a)
+	if v == verdictFailed {
+		s.refusing = &site{via: a.via}
+	}
 	if i := slices.Index(s.attempts, a); i >= 0 {
 		s.attempts = slices.Delete(s.attempts, i, i+1)
 	}
@@ -278,12 +291,30 @@ func (s *groupSender) conclude(a *attempt, v verdict, b *delivery.Burst) {
 			s.receiver.SetAside(ev, errTerminated)
 			s.Ready(nil)
 		}()
+	case v == verdictReturned && s.excuse(ev):
+		s.receiver.Return([]*delivery.Event{ev})
 	case v == verdictFailed:
 		s.fail(errNak, ev)
 	default:
 		s.fail(errWorkerGone, ev)
 	}
 	s.Ready(b)
+}
+
+// excuse reports whether an event is lost for the first time. A worker that handles events concurrently can crash on any of
+// them, so the second loss is a failure.
+func (s *groupSender) excuse(ev *delivery.Event) bool {
+	sum := crc32.ChecksumIEEE(ev.Tail)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slices.Contains(s.excused, sum) {
+		return false
+	}
+	if len(s.excused) == groupWindow {
+		s.excused = s.excused[1:]
+	}
+	s.excused = append(s.excused, sum)
+	return true
 }
 
 // fail has events repeated. Unlike an Ice exception, a refusal never drops them.

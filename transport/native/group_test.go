@@ -138,13 +138,15 @@ func answers(text string) handler {
 var frozen = acksAfter(1000 * time.Hour)
 
 type testWorker struct {
+	client  *Client
 	handled int
 	kill    func()
 }
 
 // work starts a worker that handles one event at a time, like a subscription of nats.go.
 func (c *groupCluster) work(node int, pattern string, handle handler) *testWorker {
-	client, w := connect(c.t, c.nodes[node].Native, pattern+" billing"), new(testWorker)
+	client := connect(c.t, c.nodes[node].Native, pattern+" billing")
+	w := &testWorker{client: client.Client}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	w.kill = func() { cancel(); running.Wait(); client.Close(); client.EndAnswers() }
@@ -280,6 +282,113 @@ func TestEventsOfALostWorkerAreRepeatedAtOnce(t *testing.T) {
 		time.Sleep(time.Second)
 		c.want(100, 0, min(100, groupWindow))
 	})
+}
+
+func TestEventsOfALostWorkerAreRepeatedInParallel(t *testing.T) {
+	for _, lost := range []string{"worker", "stream"} {
+		t.Run(lost, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				c := startGroupCluster(t, 2, 5*time.Second)
+				w := c.work(1, "orders", frozen)
+				c.publish(0, "e", 100)
+				time.Sleep(time.Second)
+				for range 10 {
+					c.work(0, "orders", acksAfter(time.Second))
+				}
+				if lost == "stream" {
+					c.nodes[0].stalls.streams[0].Abort()
+					virtual.Wait()
+				}
+				w.kill()
+				time.Sleep(15 * time.Second)
+				c.want(100, 0, 100)
+			})
+		})
+	}
+}
+
+func TestOnlyTheEventThatCrashesItsWorkersIsSetAside(t *testing.T) {
+	onEitherNode(t, 5*time.Second, func(t *testing.T, c *groupCluster, at int) {
+		c.publish(0, "e", 100)
+		for range 20 {
+			w := c.work(at, "orders", func(ctx context.Context, payload string, progress func()) string {
+				if payload == "e50" {
+					return frozen(ctx, payload, progress)
+				}
+				return "+ACK"
+			})
+			time.Sleep(time.Second)
+			w.kill()
+		}
+		c.with(func() {
+			if len(c.acked) != 99 || len(c.setAside) != 1 || !c.setAside["e50"] {
+				t.Errorf("%d acknowledged, set aside: %v", len(c.acked), c.setAside)
+			}
+		})
+	})
+}
+
+func TestCrashOfAConcurrentWorkerIsTracedToItsEvent(t *testing.T) {
+	onEitherNode(t, 2*time.Second, func(t *testing.T, c *groupCluster, at int) {
+		c.publish(0, "e", 100)
+		for range 10 {
+			var before int
+			c.with(func() { before = c.received["e50"] })
+			w := c.work(at, "orders", func(ctx context.Context, payload string, progress func()) string {
+				time.Sleep(time.Millisecond)
+				var crashed bool
+				c.with(func() { crashed = c.received["e50"] > before })
+				if crashed {
+					return frozen(ctx, payload, progress)
+				}
+				return "+ACK"
+			})
+			time.Sleep(time.Second)
+			w.kill()
+		}
+		c.with(func() {
+			if len(c.acked) != 99 || len(c.setAside) != 1 || !c.setAside["e50"] {
+				t.Errorf("%d acknowledged, set aside: %v", len(c.acked), c.setAside)
+			}
+		})
+	})
+}
+
+func TestRefusedEventGoesToAnotherWorker(t *testing.T) {
+	onEitherNode(t, 5*time.Second, func(t *testing.T, c *groupCluster, at int) {
+		c.work(at, "orders", answers("-NAK"))
+		c.work(0, "orders", acksAfter(0))
+		for i := range 50 {
+			c.publish(0, fmt.Sprint(i, "-"), 1)
+			time.Sleep(time.Second)
+		}
+		c.want(50, 0, 1)
+	})
+}
+
+func TestOnlyNewAnswersToAnOldConnectionsEventsExtendTheTime(t *testing.T) {
+	for name, test := range map[string]struct {
+		next    func(token) token
+		repeats int
+	}{
+		"new":      {func(token) token { return newToken() }, 0},
+		"repeated": {func(last token) token { return last }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onEitherNode(t, 5*time.Second, func(t *testing.T, c *groupCluster, at int) {
+				w := c.work(at, "orders", frozen)
+				c.publish(0, "e", 1)
+				old := newToken()
+				for range 10 {
+					time.Sleep(10 * time.Second)
+					old = test.next(old)
+					w.client.Acknowledge(appendAnswerSubject(nil, old, c.nodes[0].origin), nil)
+					w.client.Flush()
+				}
+				c.want(0, 0, test.repeats)
+			})
+		})
+	}
 }
 
 func TestEventsBehindABrokenStreamAreRepeatedAtOnce(t *testing.T) {

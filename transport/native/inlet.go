@@ -163,7 +163,7 @@ func (n *Native) runInlet(ctx context.Context, in *inlet) {
 			return
 		}
 		n.streamLost(in, err)
-		n.attempts.failVia(func(via *outlet) bool { return via.node == in.node })
+		n.attempts.returnVia(func(via *outlet) bool { return via.node == in.node })
 		if time.Since(began) > maxBackoff {
 			backoff.Reset()
 		}

@@ -56,7 +56,7 @@ func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 	err := n.readInterests(ctx, o, s)
 	n.dropOutlet(o)
 	o.closed.Store(true)
-	n.attempts.failVia(func(via *outlet) bool { return via == o })
+	n.attempts.returnVia(func(via *outlet) bool { return via == o })
 	cancel()
 	writer.Wait()
 	o.queue.close()

@@ -26,10 +26,15 @@ type job struct {
 	since  int64 // when its time last started; see Budget.Now
 }
 
+func (j job) sameSource(other job) bool {
+	return j.worker == other.worker && bytes.Equal(j.origin, other.origin)
+}
+
 // jobs lists a client's jobs, oldest first. It is safe for concurrent use.
 type jobs struct {
 	mu        sync.Mutex
 	list      []job
+	answered  token       // of the last answer
 	restarted int64       // when the times of waiting jobs were last started again
 	timer     *time.Timer // forgets overdue jobs; nil if it is not running
 	ended     bool
@@ -96,15 +101,18 @@ func (j *jobs) cancel(t token) {
 }
 
 // noteAnswer records a verdict, and returns the later jobs whose time starts again. They have only waited in the client's
-// buffer. That happens at most once per interval.
+// buffer. That happens at most once per interval. An unknown token counts as earlier than all jobs, unless it repeats the last
+// answer: a worker that has reconnected first works through the events of its old connection.
 func (j *jobs) noteAnswer(t token, v verdict, now int64, interval time.Duration) (restarted []job) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	i := j.find(t)
-	if i < 0 {
+	if i < 0 && t == j.answered {
 		return nil
 	}
-	j.list[i].since = now
+	if v != verdictWorking {
+		j.answered = t
+	}
 	if later := j.list[i+1:]; len(later) > 0 && now-j.restarted >= int64(interval) {
 		j.restarted = now
 		for k := range later {
@@ -112,7 +120,12 @@ func (j *jobs) noteAnswer(t token, v verdict, now int64, interval time.Duration)
 		}
 		restarted = slices.Clone(later)
 	}
-	if v != verdictWorking {
+	switch {
+	case i < 0:
+	case v == verdictWorking:
+		j.list[i].since = now
+	default:
+		j.list[i].worker.refusing.Store(v == verdictFailed)
 		j.remove(i)
 	}
 	return restarted
@@ -134,8 +147,11 @@ func (c *Client) Acknowledge(name, payload []byte) {
 	}
 }
 
-// EndAnswers fails the events of durable queue groups that the client has not answered. Call it once its connection has
-// no more input, which may be after [Client.Close].
+// EndAnswers has the events of durable queue groups repeated that the client has not answered. Call it once its connection
+// has no more input, which may be after [Client.Close].
+//
+// Only the oldest event of each subscription from each node is blamed, because it may have crashed the worker. Failed events
+// are repeated one at a time, which would leave the other workers idle.
 func (c *Client) EndAnswers() {
 	c.jobs.mu.Lock()
 	list := c.jobs.list
@@ -144,8 +160,17 @@ func (c *Client) EndAnswers() {
 		c.jobs.timer.Stop()
 	}
 	c.jobs.mu.Unlock()
+	var failed, waiting []job
 	for _, j := range list {
+		if slices.ContainsFunc(failed, j.sameSource) {
+			waiting = append(waiting, j)
+			continue
+		}
+		failed = append(failed, j)
 		c.native.answer(j.origin, j.token, verdictGone, nil)
+	}
+	for _, j := range slices.Backward(waiting) { // each goes to the front of its backlog
+		c.native.answer(j.origin, j.token, verdictReturned, nil)
 	}
 }
 
@@ -157,7 +182,15 @@ func (s *subscription) worker() *subscription {
 	return s
 }
 
-// leastBusy returns the route to the local member of a group that has the fewest jobs, or nil. It chooses among equals at
+// rank orders workers by their jobs. Among equals, one whose last answer was a Nak comes last, so that another gets the repeat.
+func (s *subscription) rank() int32 {
+	if s.refusing.Load() {
+		return 2*s.busy.Load() + 1
+	}
+	return 2 * s.busy.Load()
+}
+
+// leastBusy returns the route to the local member of a group that has the lowest rank, or nil. It chooses among equals at
 // random, and leaves out those that have refused.
 func leastBusy(matches []*subscription, group []byte, refused []*subscription) (best *subscription) {
 	var least, equals int32
@@ -167,7 +200,7 @@ func leastBusy(matches []*subscription, group []byte, refused []*subscription) (
 		}
 		entry.members.mu.RLock()
 		for _, s := range entry.members.list {
-			busy := s.worker().busy.Load()
+			busy := s.worker().rank()
 			if best != nil && busy > least || slices.Contains(refused, s) {
 				continue
 			}
