@@ -117,15 +117,12 @@ func (s *groupSender) Flush() {
 
 // send takes events until the window is full or none is left.
 func (s *groupSender) send() {
-	r := &s.router
-	defer r.burst.Flush()
-	r.matches = s.native.subjects.Match(r.matches[:0], r.subject)
-	defer clear(r.matches)
+	defer s.router.burst.Flush()
+	defer func() { clear(s.router.matches) }()
 	s.findSites()
 	if len(s.sites) == 0 {
 		if !s.receiver.Rest() {
-			s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: delivery.ErrNoWorker})
-			s.native.workerless.add(s)
+			s.awaitWorker()
 		}
 		return
 	}
@@ -141,15 +138,26 @@ func (s *groupSender) send() {
 	}
 }
 
+// awaitWorker begins a backoff, which the group's next worker ends.
+func (s *groupSender) awaitWorker() {
+	s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: delivery.ErrNoWorker})
+	s.native.workerless.add(s)
+	s.findSites()
+	if len(s.sites) > 0 { // it has come meanwhile
+		s.native.workerless.retry(s.group)
+	}
+}
+
 func (s *groupSender) room() (events, bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return groupWindow - s.inFlight, groupWindowBytes - s.bytes
 }
 
-// findSites sets s.sites from the router's matches. Nodes behind a stalled stream count only if there is no other.
+// findSites sets s.sites and the router's matches. Nodes behind a stalled stream count only if there is no other.
 // The order is random, except that the source of the last Nak comes last.
 func (s *groupSender) findSites() {
+	s.router.matches = s.native.subjects.Match(s.router.matches[:0], s.router.subject)
 	s.sites = s.sites[:0]
 	for _, member := range s.router.matches {
 		if member.group != s.group {

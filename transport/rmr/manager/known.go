@@ -96,7 +96,7 @@ func (m *Manager) codedWarnings() (all finding.List) {
 	v := m.cfg.Group.View()
 	if v.Distribution.Copy {
 		return finding.Of(finding.Standby, "this cluster is a restored copy whose original may still run, so it is in standby and sends no "+
-			"route tables and no events to Ice subscribers or links; to take over, stop the original and run floe routes standby off")
+			"route tables and no events to Ice subscribers, queue groups or links; to take over, stop the original and run floe routes standby off")
 	}
 	if m.inStandby() {
 		return finding.Of(finding.Standby, "the route manager is in standby and sends no tables; "+
