@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/cluster/finding"
 	"floe/cluster/internal/advice"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/logstore"
@@ -73,7 +74,11 @@ func (n *Node) runStates(ctx context.Context) (diskHangs bool, err error) {
 		case state == lifecycle.New:
 			err = n.joiner.Begin(ctx)
 		case state.Idle():
-			n.problems.Set("idle", n.errNoRaft().Error())
+			code := finding.Node
+			if n.member.DisplacedBy() != "" {
+				code = finding.Membership
+			}
+			n.problems.SetAs(code, "idle", n.errNoRaft().Error())
 			err = n.joiner.Idle(ctx)
 		case n.health.Failure() != nil:
 			err = n.runOutOfService(ctx)

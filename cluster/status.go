@@ -154,6 +154,8 @@ type Status struct {
 	Members      []MemberInfo `json:"members"`
 	// Problems lists what is wrong, as human-readable texts.
 	Problems []string `json:"problems"`
+	// Findings holds the same problems with their codes. That another member is unreachable has no code.
+	Findings finding.List `json:"-"`
 }
 
 // Status returns the status of this node, and polls the others for theirs.
@@ -164,7 +166,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	s := Status{
 		ClusterID: lifecycle.ClusterUUID(n.life.Cluster()), Node: n.ID(), Leader: leader, Term: term,
 		AppliedIndex: view.Index, Digest: view.Digest().String(), Version: view.Version,
-		Members: members, Problems: n.Problems(),
+		Members: members, Findings: n.Findings(),
 	}
 	for _, m := range s.Members {
 		if m.Role == "unreachable" {
@@ -175,9 +177,10 @@ func (n *Node) Status(ctx context.Context) Status {
 			if n.cfg.RewordProblem != nil {
 				text = n.cfg.RewordProblem(text)
 			}
-			s.Problems = append(s.Problems, text)
+			s.Findings.Add("", text)
 		}
 	}
+	s.Problems = append([]string{}, s.Findings.Problems()...)
 	return s
 }
 
@@ -199,23 +202,18 @@ func (n *Node) Findings() finding.List {
 
 // recordedFindings returns the problems that the background loops have set, sorted by key.
 func (n *Node) recordedFindings() finding.List {
-	impaired, texts := n.impairment(), n.problems.Texts()
+	impaired, found := n.impairment(), n.problems.Findings()
 	if n.LeaderID() != "" { // elected since the problem was set
-		delete(texts, "leader")
-	} else if texts["leader"] != "" && impaired != nil {
-		texts["leader"] = "no leader here: " + impaired.Reason
+		delete(found, "leader")
+	} else if found["leader"].Text != "" && impaired != nil {
+		found["leader"] = finding.Finding{Code: finding.Node, Text: "no leader here: " + impaired.Reason}
 	}
 	if text := n.peers.DisplacedMajority(); text != "" {
-		texts["displaced"] = text
+		found["displaced"] = finding.Finding{Code: finding.Membership, Text: text}
 	}
 	var all finding.List
-	for _, key := range slices.Sorted(maps.Keys(texts)) {
-		code := finding.Node
-		removedByRecovery := key == "idle" && n.member.DisplacedBy() != ""
-		if key == "displaced" || key == "recovered" || removedByRecovery {
-			code = finding.Membership
-		}
-		all.Add(code, texts[key])
+	for _, key := range slices.Sorted(maps.Keys(found)) {
+		all = append(all, found[key])
 	}
 	return all
 }

@@ -1,4 +1,4 @@
-// Package finding gives each problem and warning of a node a stable code. floe status shows the texts, and the metrics
+// Package finding gives each problem and warning of a node a stable code. floe status shows both, and the metrics
 // show the codes, so that an alert can fire for whatever the status reports.
 //
 // The source that knows a fact chooses its code. No code is derived from a text.
@@ -11,6 +11,8 @@ type Finding struct {
 	Code Code
 	// Text is human-readable, and may name topics, clients and files.
 	Text string
+	// Topic names the topic that the finding is about, if there is exactly one and its source names it.
+	Topic string
 }
 
 // List holds findings in the order in which the status shows them.
@@ -25,7 +27,7 @@ func Of(code Code, texts ...string) (l List) {
 // Add appends a finding with that code for each text.
 func (l *List) Add(code Code, texts ...string) {
 	for _, text := range texts {
-		*l = append(*l, Finding{code, text})
+		*l = append(*l, Finding{Code: code, Text: text})
 	}
 }
 
@@ -42,7 +44,7 @@ func (l List) Warnings() []string { return l.texts(true) }
 
 func (l List) texts(warnings bool) (texts []string) {
 	for _, f := range l {
-		if f.Code.isWarning() == warnings {
+		if f.Code.IsWarning() == warnings {
 			texts = append(texts, f.Text)
 		}
 	}

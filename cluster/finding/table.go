@@ -46,7 +46,8 @@ type Entry struct {
 // Table returns the entries of all codes.
 func Table() []Entry { return slices.Clone(table) }
 
-func (c Code) isWarning() bool {
+// IsWarning reports whether the code does not fail floe status --check.
+func (c Code) IsWarning() bool {
 	return slices.ContainsFunc(table, func(e Entry) bool { return e.Code == c && e.Warning })
 }
 

@@ -154,7 +154,7 @@ func (h *Hub) partitionFindings() finding.List {
 			"it assumes that it is partitioned and removes no subscribers", failed, ok+failed))
 }
 
-func (h *Hub) downLinks() (problems []string) {
+func (h *Hub) downLinks() (problems finding.List) {
 	if h.failing.Load() == 0 {
 		return nil
 	}
@@ -163,19 +163,20 @@ func (h *Hub) downLinks() (problems []string) {
 			problems = r.appendIfDown(problems)
 		}
 	}
-	slices.Sort(problems)
+	sortByText(problems)
 	return problems
 }
 
 // appendIfDown appends a description of the link's outage, if it is in one.
-func (r *Receiver) appendIfDown(problems []string) []string {
+func (r *Receiver) appendIfDown(problems finding.List) finding.List {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.failures.failing() {
 		return problems
 	}
-	return append(problems, fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
-		r.name, linkName(r.id), r.failures.down.UTC().Format(time.RFC3339), r.failures.last.failure.Err))
+	text := fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
+		r.name, linkName(r.id), r.failures.down.UTC().Format(time.RFC3339), r.failures.last.failure.Err)
+	return append(problems, finding.Finding{Code: finding.DeliveryStuck, Topic: r.name, Text: text})
 }
 
 // linkName returns a link's target as link listings show it.

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/topics/subject"
 )
@@ -97,8 +98,8 @@ func (g uuidGroup) describe(names []string) string {
 
 // waitingWarnings describes the durable subscribers whose events wait, but are not harmed yet. The texts have no counts
 // or times, so that the warnings of several nodes can be merged.
-func waitingWarnings(ailments []ailment) []string {
-	var warnings, collections []string
+func waitingWarnings(ailments []ailment) finding.List {
+	var warnings, collections finding.List
 	random := map[uuidGroup][]string{}
 	for _, a := range ailments {
 		switch {
@@ -106,46 +107,47 @@ func waitingWarnings(ailments []ailment) []string {
 			group := uuidGroup{topic: a.name, gone: a.gone}
 			random[group] = append(random[group], a.label())
 		case a.condition != stuck:
-			warnings = append(warnings, a.String())
+			warnings = append(warnings, finding.Finding{Code: finding.Backlog, Topic: a.name, Text: a.String()})
 		}
 	}
 	for group, names := range random {
-		collections = append(collections, group.describe(names))
+		collections = append(collections, finding.Finding{Code: finding.Backlog, Topic: group.topic, Text: group.describe(names)})
 	}
 	return slices.Concat(shorten(warnings, "durable subscribers do not take their events"), shorten(collections, "topics do so"))
 }
 
 // stuckProblems describes the durable subscribers that keep failing on one event.
-func stuckProblems(ailments []ailment) []string {
-	var heldUp []string
+func stuckProblems(ailments []ailment) finding.List {
+	var heldUp finding.List
 	for _, a := range ailments {
 		if a.condition == stuck {
-			heldUp = append(heldUp, a.String())
+			heldUp = append(heldUp, finding.Finding{Code: finding.DeliveryStuck, Topic: a.name, Text: a.String()})
 		}
 	}
 	return shorten(heldUp, "subscribers keep failing on an event")
 }
 
 // failedProblems describes the events that await a replay.
-func (h *Hub) failedProblems() []string {
-	var files []string
+func (h *Hub) failedProblems() finding.List {
+	var files finding.List
 	for _, f := range h.budget.failed.Files() {
-		files = append(files, h.describeFailed(f))
+		files = append(files, finding.Finding{Code: finding.EventsFailed, Topic: f.For.Topic, Text: h.describeFailed(f)})
 	}
 	return shorten(files, "files with failed events are set aside in that directory; see floe failed list")
 }
 
 // spoolProblems explains why durable topics refuse events for lack of a spool or of space in it.
-func (h *Hub) spoolProblems() (problems []string) {
+func (h *Hub) spoolProblems() (problems finding.List) {
 	v, store := h.group.View(), h.budget.store
 	isDurable := func(p fsm.Policy) bool { return p.Durable }
 	if h.budget.config.SpoolBytes == 0 && slices.ContainsFunc(v.Policies, isDurable) {
-		return []string{"the spool is off, so durable topics refuse events; set --spool-bytes"}
+		return finding.Of(finding.Spool, "the spool is off, so durable topics refuse events; set --spool-bytes")
 	}
 	add := func(effect string, owner []byte, events, bytes int) {
 		whose := new(parseOwner(owner)).describe()
-		problems = append(problems, fmt.Sprintf("%s: %s holds %d events in %d bytes; bring it back or remove it%s",
-			effect, whose.party(), events, bytes, ageAdvice(v, whose.Topic)))
+		text := fmt.Sprintf("%s: %s holds %d events in %d bytes; bring it back or remove it%s",
+			effect, whose.party(), events, bytes, ageAdvice(v, whose.Topic))
+		problems = append(problems, finding.Finding{Code: finding.Spool, Topic: whose.Topic, Text: text})
 	}
 	if owner, held := store.Full(); owner != nil {
 		add("the spool is full, so durable topics refuse events", owner, held.Events, held.Bytes)

@@ -42,26 +42,29 @@ func (h *Hub) describeFailed(f failed.File) string {
 		receiver = "a link"
 	}
 	cause, repair := receiver+" kept failing on", ""
+	if f.For.Subscriber != "" || f.For.Link != "" {
+		cause = "it kept failing on"
+	}
 	if f.Kind().TooLarge {
 		cause, repair = "are too large for "+receiver, "raise the message size limit that they exceed, "
 	}
-	return fmt.Sprintf("events that %s are set aside in %s on node %s (%s)%s; %sdeliver them with floe failed replay, "+
-		"or delete them with floe failed discard", cause, f.Path, h.config.Node, eventCount(f.Events), describeAddressee(f.For), repair)
+	return fmt.Sprintf("%sevents that %s are set aside in %s on node %s (%s); %sdeliver them with floe failed replay, "+
+		"or delete them with floe failed discard", describeAddressee(f.For), cause, f.Path, h.config.Node, eventCount(f.Events), repair)
 }
 
-// describeAddressee returns a clause that names as much of a receiver as is known.
+// describeAddressee returns a prefix that names as much of a receiver as is known.
 func describeAddressee(a failed.Addressee) string {
 	switch {
 	case a.Subscriber != "":
-		return fmt.Sprintf("; they are for subscriber %q of topic %q", a.Subscriber, a.Topic)
+		return fmt.Sprintf("subscriber %q of topic %q: ", a.Subscriber, a.Topic)
 	case a.Link != "":
 		target := a.Link
 		if id, err := proto.ParseIdentity(a.Link); err == nil {
 			target = linkName(topics.Identity(id))
 		}
-		return fmt.Sprintf("; they are for the link from topic %q to %q", a.Topic, target)
+		return fmt.Sprintf("the link from topic %q to %q: ", a.Topic, target)
 	case a.Topic != "":
-		return fmt.Sprintf("; they belong to topic %q", a.Topic)
+		return fmt.Sprintf("topic %q: ", a.Topic)
 	}
 	return ""
 }

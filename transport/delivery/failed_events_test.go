@@ -9,10 +9,10 @@ import (
 
 func TestStatusNamesTheReceiverOfFailedEventsAlsoAfterARestart(t *testing.T) {
 	for line, want := range map[string]string{
-		`{"topic":"a b","subscriber":"shop/s"}`: `for subscriber "shop/s" of topic "a b"; deliver`,
-		`{"topic":"a","link":"west/topic.b"}`:   `for the link from topic "a" to "west/b"; deliver`,
-		`{"topic":"a"}`:                         `belong to topic "a"; deliver`,
-		`damaged`:                               `(1 event); deliver`,
+		`{"topic":"a b","subscriber":"shop/s"}`: `subscriber "shop/s" of topic "a b": events that it kept failing on are set aside in `,
+		`{"topic":"a","link":"west/topic.b"}`:   `the link from topic "a" to "west/b": events that it kept`,
+		`{"topic":"a"}`:                         `topic "a": events that a subscriber kept`,
+		`damaged`:                               `events that a subscriber kept`,
 	} {
 		spool := t.TempDir()
 		running, restarted := failed.In(spool), failed.In(spool)
@@ -23,7 +23,7 @@ func TestStatusNamesTheReceiverOfFailedEventsAlsoAfterARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, dir := range []*failed.Dir{running, restarted} {
-			if got := new(Hub).describeFailed(dir.Files()[0]); !strings.Contains(got, want) {
+			if got := new(Hub).describeFailed(dir.Files()[0]); !strings.HasPrefix(got, want) || !strings.Contains(got, "(1 event); deliver") {
 				t.Errorf("got %s, want %s", got, want)
 			}
 		}

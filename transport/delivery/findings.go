@@ -1,21 +1,26 @@
 package delivery
 
-import "floe/cluster/finding"
+import (
+	"slices"
+
+	"floe/cluster/finding"
+)
 
 // Findings returns the texts of [Hub.Problems] and [Hub.Warnings] with their codes.
-func (h *Hub) Findings() (all finding.List) {
+func (h *Hub) Findings() finding.List {
 	ailments := h.ailments()
-	all.Add(finding.DeliveryStuck, h.downLinks()...)
-	all.Add(finding.Spool, h.spoolProblems()...)
-	all = append(all, h.recentLosses()...)
-	all.Add(finding.DeliveryStuck, stuckProblems(ailments)...)
-	all.Add(finding.EventsFailed, h.failedProblems()...)
-	all.Add(finding.DeliveryStuck, h.copyProblems()...)
-	all.Add(finding.EventsStranded, h.budget.health.setAsideProblems()...)
-	all.Add(finding.Spool, h.budget.health.problems()...)
-	all = append(all, h.partitionFindings()...)
-	all.Add(finding.Backlog, waitingWarnings(ailments)...)
-	return all
+	return slices.Concat(
+		h.downLinks(),
+		h.spoolProblems(),
+		h.recentLosses(),
+		stuckProblems(ailments),
+		h.failedProblems(),
+		finding.Of(finding.DeliveryStuck, h.copyProblems()...),
+		finding.Of(finding.EventsStranded, h.budget.health.setAsideProblems()...),
+		finding.Of(finding.Spool, h.budget.health.problems()...),
+		h.partitionFindings(),
+		waitingWarnings(ailments),
+	)
 }
 
 // Problems returns human-readable descriptions of external links that are down, spool failures, dropped events and a

@@ -190,22 +190,22 @@ func (all *losses) describe(node string) (found finding.List) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.prune()
-	var refusals []string
+	var refusals finding.List
 	for key, s := range all.series {
+		f := finding.Finding{Code: finding.EventsLost, Topic: key.topic, Text: s.describe(node)}
 		switch {
 		case key.harmless:
-			found.Add(finding.Discarded, s.describe(node))
+			f.Code = finding.Discarded
 		case key.kind == lostSpool:
-			found.Add(finding.EventsStranded, s.describe(node))
+			f.Code = finding.EventsStranded
 		case key.kind == lostByRefusal:
-			refusals = append(refusals, s.describe(node))
-		default:
-			found.Add(finding.EventsLost, s.describe(node))
+			refusals = append(refusals, f)
+			continue
 		}
+		found = append(found, f)
 	}
-	slices.SortFunc(found, func(a, b finding.Finding) int { return cmp.Compare(a.Text, b.Text) })
-	found.Add(finding.EventsLost, shorten(refusals, "subscribers refused and so lost events")...)
-	return found
+	sortByText(found)
+	return append(found, shorten(refusals, "subscribers refused and so lost events")...)
 }
 
 func (s *lossSeries) describe(node string) string {
@@ -290,11 +290,15 @@ func eventCount(n int) string {
 	return fmt.Sprintf("%d events", n)
 }
 
-// shorten sorts status lines, and counts those beyond maxReported.
-func shorten(lines []string, what string) []string {
-	slices.Sort(lines)
-	if more := len(lines) - maxReported; more > 1 {
-		return append(lines[:maxReported], fmt.Sprintf("%d more %s", more, what))
+// shorten sorts findings of one code, and counts those beyond maxReported.
+func shorten(found finding.List, what string) finding.List {
+	sortByText(found)
+	if more := len(found) - maxReported; more > 1 {
+		return append(found[:maxReported], finding.Finding{Code: found[0].Code, Text: fmt.Sprintf("%d more %s", more, what)})
 	}
-	return lines
+	return found
+}
+
+func sortByText(found finding.List) {
+	slices.SortFunc(found, func(a, b finding.Finding) int { return cmp.Compare(a.Text, b.Text) })
 }

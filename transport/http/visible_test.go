@@ -48,8 +48,10 @@ func (troubledNodes) Status(context.Context) api.Status {
 	return api.Status{ClusterID: "c", Node: "n1", Leader: "n1", Term: 1, AppliedIndex: 1, Members: []api.Member{{ID: "n1"}}, Role: "leader",
 		CommitIndex: 1, ContactAge: 1, Version: "v", ClusterVersion: 1, Instance: "i", Topics: 2, Listeners: map[string]string{"http": "h"},
 		UptimeSeconds: 1, Digest: "secret", Problems: []string{"secret"}, Warnings: []string{"secret"},
+		Findings: []api.Finding{{Code: "spool", Topic: "secret", Text: "secret"}},
 		Nodes: []api.NodeReport{{ID: "n1", Answers: true, Role: "leader", Address: "h", Version: "v", AppliedIndex: 1, Lag: 1, ContactAge: 1,
-			DiskFree: 1, DiskReserve: 1, Connections: map[string]int{"http": 1}, UptimeSeconds: 1, Draining: true, Problems: []string{"secret"}},
+			DiskFree: 1, DiskReserve: 1, Connections: map[string]int{"http": 1}, UptimeSeconds: 1, Draining: true, Problems: []string{"secret"},
+			Findings: []api.Finding{{Code: "spool", Topic: "secret", Text: "secret"}}},
 			{ID: "n2", Problems: []string{}}}}
 }
 
@@ -61,6 +63,8 @@ func TestStatusUnderAGrantNamesNoTopic(t *testing.T) {
 	}
 	want := troubledNodes{}.Status(t.Context())
 	want.Topics, want.Digest, want.Warnings, want.Problems[0], want.Nodes[0].Problems[0] = 1, "", []string{}, hiddenProblem, hiddenProblem
+	want.Findings = nil
+	want.Nodes[0].Findings = nil
 	if d := cmp.Diff(want, got); d != "" || !strings.Contains(bodyFor(s, "root", "/v1/status"), "secret") {
 		t.Errorf("the administrator must see everything, and the team differs by:\n%s", d)
 	}

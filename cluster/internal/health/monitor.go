@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/finding"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/replica"
@@ -173,29 +174,47 @@ type Problems struct {
 	mu     sync.Mutex
 	texts  map[string]string
 	levels map[string]hclog.Level
+	codes  map[string]finding.Code
 }
 
 // NewProblems returns an empty set.
 func NewProblems(log hclog.Logger) *Problems {
-	return &Problems{log: log, texts: map[string]string{}, levels: map[string]hclog.Level{}}
+	return &Problems{log: log, texts: map[string]string{}, levels: map[string]hclog.Level{}, codes: map[string]finding.Code{}}
 }
 
-// Set records a problem and logs it as a warning. An empty text clears it.
+// Set records a problem with the code [finding.Node], and logs it as a warning. An empty text clears it.
 func (p *Problems) Set(key, text string) { p.SetAt(hclog.Warn, key, text) }
 
 // SetAt is like Set, but logs at the given level.
-func (p *Problems) SetAt(level hclog.Level, key, text string) {
+func (p *Problems) SetAt(level hclog.Level, key, text string) { p.set(level, finding.Node, key, text) }
+
+// SetAs is like Set, but with the given code.
+func (p *Problems) SetAs(code finding.Code, key, text string) { p.set(hclog.Warn, code, key, text) }
+
+func (p *Problems) set(level hclog.Level, code finding.Code, key, text string) {
 	if p.Reword != nil && text != "" {
 		text = p.Reword(text)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.codes[key] = code
 	if text == "" {
 		delete(p.texts, key)
 	} else if p.texts[key] != text || p.levels[key] != level {
 		p.texts[key], p.levels[key] = text, level
 		p.log.Log(level, "problem", "what", text)
 	}
+}
+
+// Findings returns the problems by key.
+func (p *Problems) Findings() map[string]finding.Finding {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all := map[string]finding.Finding{}
+	for key, text := range p.texts {
+		all[key] = finding.Finding{Code: p.codes[key], Text: text}
+	}
+	return all
 }
 
 // Texts returns a copy of the problems' texts by key.

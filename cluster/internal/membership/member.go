@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/cluster/finding"
 	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/health"
 	"floe/cluster/internal/lifecycle"
@@ -333,7 +334,7 @@ func (m *Member) CheckRecovered(ctx context.Context, hellos []discovery.Hello, s
 		}
 		reply, err := rpc.Invoke[belongsReply](ctx, m.CallAddress, h.Address, "cluster.outlived", request)
 		if err != nil || reply.Member { // the recovered cluster has no leader yet, or lists this node
-			m.Problems.Set("recovered", fmt.Sprintf("the node at %s reports that the cluster was recovered, "+
+			m.Problems.SetAs(finding.Membership, "recovered", fmt.Sprintf("the node at %s reports that the cluster was recovered, "+
 				"but this node was not: stop it; if it is one of the --members there, run the same floe recover on %s",
 				h.Address, m.Dir))
 			continue

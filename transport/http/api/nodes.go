@@ -30,10 +30,12 @@ type Status struct {
 	Members      []Member `json:"members"`
 	// Problems lists current problems in human-readable form.
 	Problems []string `json:"problems"`
-	// Warnings lists the settings that leave the cluster less protected than it appears: listeners that bypass
-	// authentication, and unencrypted links. Unlike problems, they may be intended and permanent. It also lists the
-	// backlogs that were recently discarded, or left on a former member.
+	// Warnings lists what deserves attention but may be intended, and does not fail floe status --check.
+	// docs/reference/alerts.md lists the kinds by their codes.
 	Warnings []string `json:"warnings"`
+	// Findings holds the problems and then the warnings, with their codes. It is absent if there are none, for a caller
+	// with a grant, and on nodes of v0.9.0 and earlier.
+	Findings []Finding `json:"findings,omitempty"`
 	// Nodes holds each node's own report, sorted by id.
 	Nodes []NodeReport `json:"nodes"`
 	// Role is the role of the responding node.
@@ -61,6 +63,19 @@ type Status struct {
 	UptimeSeconds float64 `json:"uptime_seconds"`
 	// Certificate describes the responding node's certificate, if it has one.
 	Certificate *Certificate `json:"certificate,omitempty"`
+}
+
+// Finding is a problem or a warning.
+type Finding struct {
+	// Code is the label of the metric floe_problem or floe_warning; see docs/reference/alerts.md. It is absent if the
+	// finding comes from a node of v0.9.0 or earlier, or from collecting the status, as for an unreachable node.
+	Code string `json:"code,omitempty"`
+	// Warning is false for a problem.
+	Warning bool `json:"warning"`
+	// Topic is set if the finding is about one topic's subscribers, queue groups, links or events.
+	Topic string `json:"topic,omitempty"`
+	// Text equals the entry in the list of problems or warnings.
+	Text string `json:"text"`
 }
 
 // Certificate gives the subject and the expiry of a node's certificate.

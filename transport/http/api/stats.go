@@ -195,6 +195,8 @@ type NodeReport struct {
 	Queues *Queues `json:"queues,omitempty"`
 	// Problems lists the node's problems in human-readable form.
 	Problems []string `json:"problems"`
-	// Warnings lists the node's listeners that bypass authentication, and discarded or stranded backlogs.
+	// Warnings lists the node's warnings. docs/reference/alerts.md lists the kinds by their codes.
 	Warnings []string `json:"warnings,omitempty"`
+	// Findings holds the node's problems and warnings with their codes. Nodes of v0.9.0 and earlier omit it.
+	Findings []Finding `json:"findings,omitempty"`
 }

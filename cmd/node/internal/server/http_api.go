@@ -52,7 +52,7 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 	view := f.cluster.View()
 	out := api.Status{
 		ClusterID: st.ClusterID, Node: st.Node, Leader: st.Leader, Term: st.Term, AppliedIndex: st.AppliedIndex,
-		Digest: st.Digest, Members: []api.Member{}, Problems: []string{}, ContactAge: -1,
+		Digest: st.Digest, Members: []api.Member{}, ContactAge: -1,
 		Version: f.options.Version, ClusterVersion: st.Version, Instance: view.Graph.Instance(),
 		Topics: view.Graph.Len(), Listeners: f.listening, Plain: f.options.plainRanges(), AllowFrom: f.options.ownLists(),
 		IceAllow: f.options.access.String(), RMRAllow: f.options.messages.String(), Data: f.options.DataDir,
@@ -68,8 +68,7 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 	if age := f.ContactAge(); age >= 0 {
 		out.ContactAge = age.Seconds()
 	}
-	out.Problems = append(out.Problems, f.clusterProblems(ctx, st)...)
-	f.addReports(&out, st.Members, by, failed)
+	f.addReports(&out, f.clusterProblems(ctx, st), st.Members, by, failed)
 	return out
 }
 

@@ -48,7 +48,7 @@ func (n *Node) report() api.NodeReport {
 	r := api.NodeReport{
 		ID: n.cluster.ID(), Answers: true, AppliedIndex: n.cluster.View().Index, ContactAge: -1,
 		Connections: map[string]int{}, UptimeSeconds: time.Since(n.started).Seconds(),
-		Problems: append([]string{}, found.Problems()...), Warnings: found.Warnings(),
+		Problems: append([]string{}, found.Problems()...), Warnings: found.Warnings(), Findings: findingValues(found),
 	}
 	if age, ever := n.cluster.LastContact(); ever {
 		r.ContactAge = age.Seconds()
@@ -128,8 +128,9 @@ func (n *Node) others() []string {
 	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id == n.cluster.ID() })
 }
 
-// addReports adds each node's report to out, the other nodes' problems to out.Problems, and all warnings.
-func (f nodesAPI) addReports(out *api.Status, members []cluster.MemberInfo, by map[string]api.NodeReport,
+// addReports adds each node's report to out, and sets its findings: the given problems, those of the other nodes, and
+// all warnings.
+func (f nodesAPI) addReports(out *api.Status, problems []api.Finding, members []cluster.MemberInfo, by map[string]api.NodeReport,
 	failed map[string]error) {
 	by[out.Node] = f.report()
 	former := out.Role == "left" || out.Role == "removed" // members refuse its calls
@@ -150,27 +151,25 @@ func (f nodesAPI) addReports(out *api.Status, members []cluster.MemberInfo, by m
 		if m.ID == out.Node {
 			continue
 		}
-		for _, p := range r.Problems {
-			if !slices.Contains(out.Problems, p) {
-				out.Problems = append(out.Problems, "node "+m.ID+": "+p)
-			}
-		}
+		problems = addProblemsOf(problems, r)
 		if err := failed[m.ID]; !former && !responded && err != nil && m.Role != "unreachable" && m.Applied > 0 {
 			problem := fmt.Sprintf("node %s does not report its status: %s", m.ID, reportFailure(err))
-			out.Problems = append(out.Problems, problem)
+			problems = append(problems, uncodedProblems(problem)...)
 		}
 	}
-	out.Problems = withoutLostStreams(out.Problems, members, by)
-	out.Problems = withoutRepeatedApps(out.Problems)
-	out.Warnings = f.clusterWarnings(out.Nodes)
+	problems = withoutLostStreams(problems, members, by)
+	problems = withoutRepeatedApps(problems)
+	warnings := f.clusterWarnings(out.Nodes)
+	out.Problems, out.Warnings = findingTexts(problems), findingTexts(warnings)
+	out.Findings = slices.Concat(problems, warnings)
 }
 
 // withoutLostStreams removes each node's report that it gets no events from an unreachable node. That node has a
 // problem of its own, often well before gossip gives it up.
-func withoutLostStreams(problems []string, members []cluster.MemberInfo, by map[string]api.NodeReport) []string {
+func withoutLostStreams(problems []api.Finding, members []cluster.MemberInfo, by map[string]api.NodeReport) []api.Finding {
 	for _, m := range members {
 		if _, responded := by[m.ID]; !responded && m.Role == "unreachable" {
-			problems = slices.DeleteFunc(problems, func(p string) bool { return strings.Contains(p, native.LostStream(m.ID)) })
+			problems = slices.DeleteFunc(problems, func(p api.Finding) bool { return strings.Contains(p.Text, native.LostStream(m.ID)) })
 		}
 	}
 	return problems

@@ -3,6 +3,8 @@ package server
 import (
 	"slices"
 	"strings"
+
+	"floe/transport/http/api"
 )
 
 // Nodes report their problems as text, also those of older releases. These phrases precede lists of RMR applications.
@@ -13,22 +15,23 @@ const (
 
 // withoutRepeatedApps removes the applications that the leader reports as unreachable from the route managers' problems.
 // The leader's problem has the cause and the remedies.
-func withoutRepeatedApps(problems []string) []string {
-	i := slices.IndexFunc(problems, func(p string) bool { return strings.Contains(p, receiversPhrase) })
+func withoutRepeatedApps(problems []api.Finding) []api.Finding {
+	i := slices.IndexFunc(problems, func(p api.Finding) bool { return strings.Contains(p.Text, receiversPhrase) })
 	if i < 0 {
 		return problems
 	}
-	namedByLeader := func(app string) bool { return strings.Contains(problems[i], " "+app+" (") }
-	var kept []string
+	namedByLeader := func(app string) bool { return strings.Contains(problems[i].Text, " "+app+" (") }
+	var kept []api.Finding
 	for _, problem := range problems {
-		text, list, found := strings.Cut(problem, appsPhrase)
+		text, list, found := strings.Cut(problem.Text, appsPhrase)
 		if !found {
 			kept = append(kept, problem)
 			continue
 		}
 		apps := slices.DeleteFunc(strings.Split(list, ", "), namedByLeader)
 		if len(apps) > 0 {
-			kept = append(kept, text+appsPhrase+strings.Join(apps, ", "))
+			problem.Text = text + appsPhrase + strings.Join(apps, ", ")
+			kept = append(kept, problem)
 		}
 	}
 	return kept

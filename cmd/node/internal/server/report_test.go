@@ -13,7 +13,27 @@ func TestLostStreamsOfAnUnreachableNodeAreNotListed(t *testing.T) {
 	members := []cluster.MemberInfo{{ID: "n1", Role: "unreachable"}, {ID: "n10", Role: "follower"}, {ID: "n3", Role: "unreachable"}}
 	want := []string{"node n1 is unreachable", native.LostStream("n10"), native.LostStream("n3")}
 	all := append([]string{native.LostStream("n1"), "node n2: " + native.LostStream("n1")}, want...)
-	if got := withoutLostStreams(all, members, map[string]api.NodeReport{"n3": {}}); !slices.Equal(got, want) {
+	if got := findingTexts(withoutLostStreams(uncodedProblems(all...), members, map[string]api.NodeReport{"n3": {}})); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestFindingsOfOtherNodesKeepTheirCodesAndNameTheNodeOnce(t *testing.T) {
+	failed := api.Finding{Code: "events_failed", Topic: "A", Text: "set aside on node n2"}
+	waiting := api.Finding{Code: "backlog", Warning: true, Topic: "A", Text: "waiting"}
+	shared := api.Finding{Code: "routes", Text: "no routes"}
+	nodes := []api.NodeReport{
+		{ID: "n2", Answers: true, Findings: []api.Finding{{Code: "spool", Text: "full"}, waiting, failed, shared}},
+		{ID: "older", Answers: true, Problems: []string{"full"}, Warnings: []string{"waiting", "open"}},
+	}
+	got := []api.Finding{shared}
+	for _, r := range nodes {
+		got = addProblemsOf(got, r)
+	}
+	got = append(got, mergeWarnings(nodes)...)
+	want := []api.Finding{shared, {Code: "spool", Text: "node n2: full"}, failed, {Text: "node older: full"},
+		{Warning: true, Text: "node older: open"}, waiting}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

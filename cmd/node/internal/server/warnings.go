@@ -262,20 +262,24 @@ func (n *Node) logWarnings(ctx context.Context) error {
 
 // mergeWarnings lists each distinct warning of the nodes once. It names the nodes unless all that responded have it,
 // or it begins with the node that it is about.
-func mergeWarnings(nodes []api.NodeReport) []string {
-	responded, by := 0, map[string][]string{}
+func mergeWarnings(nodes []api.NodeReport) (warnings []api.Finding) {
+	responded, by, byText := 0, map[string][]string{}, map[string]api.Finding{}
 	for _, r := range nodes {
 		if r.Answers {
 			responded++
 		}
-		for _, w := range r.Warnings {
-			by[w] = append(by[w], r.ID)
+		_, reported := reportedFindings(r)
+		for _, w := range reported {
+			by[w.Text] = append(by[w.Text], r.ID)
+			if byText[w.Text].Code == "" { // an older node sends no code
+				byText[w.Text] = w
+			}
 		}
 	}
-	warnings := []string{}
-	for _, w := range slices.Sorted(maps.Keys(by)) {
-		if ids := by[w]; len(ids) < responded && !strings.HasPrefix(w, "node ") {
-			w = nameSome("node", ids) + ": " + w
+	for _, text := range slices.Sorted(maps.Keys(by)) {
+		w := byText[text]
+		if ids := by[text]; len(ids) < responded && !strings.HasPrefix(text, "node ") {
+			w.Text = nameSome("node", ids) + ": " + text
 		}
 		warnings = append(warnings, w)
 	}

@@ -120,7 +120,7 @@ func TestMergeWarningsNamesNodesThatDiffer(t *testing.T) {
 	}
 	nodes[1].Warnings = []string{"all", "one"}
 	want := []string{"all", "nodes b, c, d, e, f and 1 more: most", "node a: one"}
-	if got := mergeWarnings(nodes); !slices.Equal(got, want) {
+	if got := findingTexts(mergeWarnings(nodes)); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

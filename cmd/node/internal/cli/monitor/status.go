@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/pflag"
@@ -110,7 +111,11 @@ func runStatus(ctx context.Context, s *command.Session, c *command.Call) error {
 	go func() { checked <- s.CheckOneCluster(ctx) }()
 	st, err := s.Client.Status(ctx)
 	if mixed := <-checked; mixed != nil {
+		hasAll := len(st.Findings) == len(st.Problems)+len(st.Warnings) // an older node sends only the texts
 		st.Problems = slices.Insert(st.Problems, 0, mixed.Error())
+		if hasAll {
+			st.Findings = slices.Insert(st.Findings, 0, api.Finding{Text: mixed.Error()})
+		}
 	}
 	if err != nil {
 		return err
@@ -129,6 +134,7 @@ func runStatus(ctx context.Context, s *command.Session, c *command.Call) error {
 }
 
 func printStatus(s *command.Session, st api.Status, all bool) {
+	s.Linef("status     %s", verdict(st))
 	s.Linef("cluster    %s", st.ClusterID)
 	s.Linef("node       %s (%s)", st.Node, member.RoleText(st.Role, draining(st)))
 	s.Linef("leader     %s in term %d", cmp.Or(st.Leader, "none"), st.Term)
@@ -164,15 +170,61 @@ func printStatus(s *command.Session, st api.Status, all bool) {
 		s.Linef("other non-voters: %s; see floe status --all", rest)
 	}
 	printBacklogs(s, st)
-	if len(st.Warnings) > 0 {
-		s.Linef("\nwarnings:")
-		s.PrintEach("  %s", st.Warnings)
+	printFindings(s, "warnings", st.Warnings, st.Findings)
+	printFindings(s, "problems", shown.Problems, st.Findings)
+}
+
+// verdict summarizes a status. It calls a cluster healthy exactly if --check passes.
+func verdict(st api.Status) string {
+	text := "healthy"
+	switch {
+	case len(st.Problems) > 0:
+		text = api.Plural(len(st.Problems), "problem")
+	case st.Leader == "":
+		text = "without a leader"
 	}
-	if len(st.Problems) == 0 {
+	if len(st.Warnings) > 0 {
+		text += ", " + api.Plural(len(st.Warnings), "warning")
+	}
+	return text
+}
+
+// printFindings prints a heading and the texts, if there are any. A text ends with its code if findings has one.
+func printFindings(s *command.Session, heading string, texts []string, findings []api.Finding) {
+	if len(texts) == 0 {
 		return
 	}
-	s.Linef("\nproblems:")
-	s.PrintEach("  %s", shown.Problems)
+	codes := map[string]string{}
+	for _, f := range findings {
+		codes[f.Text] = f.Code
+	}
+	width, _ := screenSize(s.Out)
+	s.Linef("\n%s:", heading)
+	for _, text := range texts {
+		if code := codes[text]; code != "" {
+			text += " [" + code + "]"
+		}
+		s.Linef("%s", console.Verbatim(wrapFinding(api.Printable(text), width)))
+	}
+}
+
+// wrapFinding indents a text, and breaks it between words into lines of at most width characters. A longer word, such
+// as a path, stays in one piece. A width of 0 means no limit.
+func wrapFinding(text string, width int) string {
+	if width == 0 {
+		return "  " + text
+	}
+	words := strings.Split(text, " ")
+	done, line := "", "  "+words[0]
+	for _, word := range words[1:] {
+		if utf8.RuneCountInString(line+" "+word) <= width {
+			line += " " + word
+			continue
+		}
+		done += line + "\n"
+		line = "      " + word
+	}
+	return done + line
 }
 
 // draining reports whether the node that returned st is draining.
@@ -185,6 +237,10 @@ func StatusCommands() []*command.Spec {
 	return []*command.Spec{
 		{Name: "status", HasJSON: true, HasStale: true, Shell: true,
 			Short: "show the cluster's state and problems; works without a leader",
+			Long: `Show whether the cluster is healthy, then its nodes, backlogs, warnings and
+problems. A warning or problem ends with its code in brackets, if it has one.
+Alerts name the same code. On a terminal, long lines are wrapped. The command
+works without a leader.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("all", false, fmt.Sprintf("list every node and problem, also with more than %d nodes", largeCluster))
 				f.Bool("check", false, "exit with code 1 if there is a problem; warnings do not count")

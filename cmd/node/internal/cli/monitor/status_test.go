@@ -2,9 +2,11 @@ package monitor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
 	"floe/transport/http/api"
 )
@@ -41,5 +43,47 @@ func TestStatusOfALargeClusterFitsAScreen(t *testing.T) {
 		if rows := strings.Count(got, " true ") + strings.Count(got, " false "); rows != c.rows || !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %d rows in\n%s", c, rows, got)
 		}
+	}
+}
+
+func TestStatusStartsWithItsVerdict(t *testing.T) {
+	for want, st := range map[string]api.Status{
+		"healthy":               {Leader: "n1"},
+		"healthy, 2 warnings":   {Leader: "n1", Warnings: []string{"a", "b"}},
+		"2 problems, 1 warning": {Leader: "n1", Problems: []string{"a", "b"}, Warnings: []string{"c"}},
+		"1 problem":             {Problems: []string{"a"}},
+		"without a leader":      {},
+	} {
+		var out strings.Builder
+		printStatus(&command.Session{Process: command.Process{Out: &out}}, st, false)
+		if !strings.HasPrefix(out.String(), "status     "+want+"\ncluster ") {
+			t.Errorf("want the verdict %q at the top of\n%s", want, out.String())
+		}
+	}
+}
+
+func TestFindingIsOneLineInAPipeAndEndsWithItsCodeIfItHasOne(t *testing.T) {
+	long := strings.Repeat("word ", 60) + "end"
+	st := api.Status{Problems: []string{long, "of an older node"}, Findings: []api.Finding{{Code: "spool", Text: long}}}
+	var out strings.Builder
+	printStatus(&command.Session{Process: command.Process{Out: &out}}, st, false)
+	if want := "\nproblems:\n  " + long + " [spool]\n  of an older node\n"; !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got %q, want the end %q", out.String(), want)
+	}
+}
+
+func TestStatusOfANodeHasTheCodeAndTopicOfAFinding(t *testing.T) {
+	address := clitest.WithDurableBacklog(t)
+	var st api.Status
+	clitest.WaitFor(t, func() bool {
+		st = clitest.StatusOf(t, address)
+		return len(st.Warnings) > 0
+	})
+	if t.Failed() {
+		return
+	}
+	want := api.Finding{Code: "backlog", Warning: true, Topic: "orders", Text: st.Warnings[0]}
+	if !slices.Contains(st.Findings, want) || !slices.Contains(st.Nodes[0].Findings, want) {
+		t.Errorf("got %+v and the node's %+v, want %+v in both", st.Findings, st.Nodes[0].Findings, want)
 	}
 }
