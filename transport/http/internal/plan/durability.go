@@ -71,7 +71,8 @@ func (t Transition) policyWarnings() (all []string) {
 				"removed with its events", durationText(was.Keep), durationText(is.Keep), is.Pattern))
 		}
 		if is.Retry == 0 && was.Retry > 0 {
-			all = append(all, "this ends --retry for "+is.Pattern+"; an event is now dropped if its subscriber throws an exception")
+			all = append(all, "this ends --retry for "+is.Pattern+"; an event is now dropped if an Ice subscriber throws an exception, "+
+				"and repeated without end if a queue group's workers keep failing on it")
 		}
 	}
 	return all
