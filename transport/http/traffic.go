@@ -198,11 +198,14 @@ func addTopic(all map[string]*api.TopicTraffic, t api.TopicTraffic) {
 	}
 }
 
-// TopicFigures returns a node's counters for its busiest topics, limited to most entries.
+// TopicFigures returns a node's counters for its busiest topics, limited to most entries. Up to as many others follow,
+// if events are queued for them.
 func TopicFigures(v *fsm.View, stats delivery.Stats, natives Natives, most int) []api.TopicTraffic {
 	out := allTraffic(v, stats, natives)
 	slices.SortStableFunc(out, func(a, b api.TopicTraffic) int {
 		return cmp.Compare(b.Published+b.Arrived+b.Offered, a.Published+a.Arrived+a.Offered)
 	})
-	return out[:min(len(out), most)]
+	busiest := min(len(out), most)
+	queued := slices.DeleteFunc(out[busiest:], func(t api.TopicTraffic) bool { return t.Queued == 0 })
+	return slices.Concat(out[:busiest], queued[:min(len(queued), most)])
 }

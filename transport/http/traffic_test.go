@@ -1,6 +1,7 @@
 package http_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -58,5 +59,23 @@ func TestTrafficIncludesStreamSubscribers(t *testing.T) {
 	want := []api.TopicTraffic{{Name: "A", Offered: 3, Delivered: 2, Queued: 1}, {Name: "B", Published: 4, Offered: 4, Delivered: 4}}
 	if d := cmp.Diff(want, apitest.MustCall[api.Traffic](t, w.Client, "GET", "/v1/traffic", nil).Topics); d != "" {
 		t.Error(d)
+	}
+}
+
+func TestTopicFiguresAddQuietTopicsOnlyIfTheyHaveABacklog(t *testing.T) {
+	w := newFixture(t)
+	var stats delivery.Stats
+	for i, queued := range []uint64{0, 0, 0, 1, 1, 1} {
+		name := fmt.Sprint("t", i)
+		w.Do(t, "POST", "/v1/topics", api.NewTopic{Name: name})
+		stats.Topics = append(stats.Topics, delivery.TopicStats{ID: w.group.View().Graph.ID(name), Name: name,
+			Published: uint64(100 - 10*i), Receivers: []delivery.ReceiverStats{{Counts: delivery.Counts{Offered: queued, Queued: queued}}}})
+	}
+	var got []string
+	for _, topic := range floehttp.TopicFigures(w.group.View(), stats, nil, 2) {
+		got = append(got, topic.Name)
+	}
+	if diff := cmp.Diff([]string{"t0", "t1", "t3", "t4"}, got); diff != "" {
+		t.Error(diff)
 	}
 }

@@ -115,7 +115,8 @@ type Top struct {
 	Published uint64 `json:"published"`
 	// Subjects sums the counters of all subjects that name no topic.
 	Subjects SubjectTraffic `json:"subjects"`
-	// Topics holds the busiest topics of each node, sorted by name. Endpoints holds the destinations of RMR messages.
+	// Topics holds the busiest topics of each node, and others with a backlog, sorted by name. Endpoints holds the
+	// destinations of RMR messages.
 	// Routes holds the busiest routes of each node, sorted by message type and subscription id.
 	Topics    []TopicTraffic    `json:"topics"`
 	Endpoints []EndpointTraffic `json:"endpoints"`

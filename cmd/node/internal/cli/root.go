@@ -197,6 +197,9 @@ func checkArgs(c *command.Spec, flags *pflag.FlagSet, args []string) error {
 	if f := flags.Lookup("next"); f != nil && f.Changed && len(args) > c.Max {
 		return command.Usagef("--next takes a number from 1 to %d, got %q", monitor.MaxNext, args[len(args)-1])
 	}
+	if c.Path() == "topics" && !flagvalue.BoolOr(flags, "wide", false) && len(args) > 0 {
+		return command.Usagef("`%s' takes no arguments without --wide, got %q%s", c.Path(), args[0], synonymHint(c.Path(), args[0]))
+	}
 	if c.Max == 0 && len(args) > 0 {
 		return command.Usagef("`%s' takes no arguments, got %q%s", c.Path(), args[0], synonymHint(c.Path(), args[0]))
 	}

@@ -210,7 +210,8 @@ func (sh *shell) parse(ctx context.Context, c *command.Spec, words []script.Word
 	if err := flags.Parse(given); err != nil {
 		return nil, nil, fmt.Errorf("`%s': %w", c.Path(), argOrFlagError(c, flags, err))
 	}
-	if (c.Name == "topics" || c.Name == "links") && len(args) == 1 && args[0] == sh.instanceName(ctx) {
+	asInIceStorm := c.Name == "links" || c.Name == "topics" && !flagvalue.BoolOr(flags, "wide", false)
+	if asInIceStorm && len(args) == 1 && args[0] == sh.instanceName(ctx) {
 		args = nil // in icestormadmin, this argument names the instance, not a topic
 	}
 	if err := checkArgs(c, flags, args); err != nil {

@@ -78,7 +78,7 @@ func messageCounts(c relay.Counts) api.Counts {
 	return api.Counts{Offered: c.Offered, Delivered: c.Delivered, Dropped: c.Lost(), Queued: c.Queued}
 }
 
-// nodeTraffic returns this node's counters for its busiest topics, endpoints and routes.
+// nodeTraffic returns this node's counters for its busiest topics, endpoints and routes, and for topics with a backlog.
 func (n *Node) nodeTraffic() http.NodeTraffic {
 	events, messages, streams := n.hub.Stats(), n.relay.Stats(), n.native.Stats()
 	t := http.NodeTraffic{Events: eventCounts(events.Total, streams), Messages: messageCounts(messages.Total),

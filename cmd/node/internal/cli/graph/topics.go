@@ -31,9 +31,18 @@ the command asks before it discards durable events.`,
 			},
 			Example: "floe destroy A\nfloe destroy B --force",
 			Run:     runDestroy},
-		{Name: "topics", HasJSON: true, HasStale: true, Shell: true,
-			Short:   "list the topics",
-			Example: "floe topics --json",
+		{Name: "topics", Args: "[TOPIC...]", Max: -1, HasJSON: true, HasStale: true, Shell: true, Topic: command.EveryArg,
+			Short: "list the topics",
+			Long: `List the names of all topics. With --wide, describe the given topics, or all:
+their subscribers by protocol, durable queue groups, link targets, backlog and
+policy. BACKLOG counts the events that wait on any node, once for each receiver.
+It is complete while no node has a backlog for more than 1000 topics. A row names
+three groups and three links; --json has all.`,
+			Flags: func(f *pflag.FlagSet) {
+				f.Bool("wide", false, "show subscribers, queue groups, links, backlog and policy")
+				flagvalue.MarkNotInherited(f, "wide")
+			},
+			Example: "floe topics --json\nfloe topics --wide\nfloe topics --wide A B",
 			Run:     runTopics},
 		{Name: "subscribers", Args: "[TOPIC...]", Max: -1, HasJSON: true, HasStale: true, Shell: true, Topic: command.EveryArg,
 			Short: "list the subscribers and links of topics",
@@ -41,8 +50,9 @@ the command asks before it discards durable events.`,
 icestormadmin: the Ice subscribers, and the link targets marked as links. The NATS
 and HTTP subscribers of all nodes, including floe sub, go to stderr, at most 10
 per topic; --all lists them all on stdout instead. The backlogs of Ice subscribers
-on the queried node go to stderr too. --json adds that node's counters: state,
-events queued, delivered and dropped, age of the oldest, last error.`,
+on the queried node go to stderr too, as does the error of each that it cannot
+reach. --json adds that node's counters: state, events queued, delivered and
+dropped, age of the oldest, last error.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("all", false, "list NATS and HTTP subscribers on stdout too")
 				flagvalue.MarkNotInherited(f, "all")
@@ -69,7 +79,10 @@ func runDestroy(ctx context.Context, s *command.Session, c *command.Call) error 
 	return s.RunFlow(c, s.RemovalFlow(c, c.Args, destroy))
 }
 
-func runTopics(ctx context.Context, s *command.Session, _ *command.Call) error {
+func runTopics(ctx context.Context, s *command.Session, c *command.Call) error {
+	if c.Bool("wide") {
+		return monitor.DescribeTopics(ctx, s, c.Args)
+	}
 	all, err := s.Client.Topics(ctx)
 	if err != nil {
 		return err

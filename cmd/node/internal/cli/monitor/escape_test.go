@@ -20,7 +20,7 @@ func TestCommandsEscapeUserText(t *testing.T) {
 	floe("link", "A", name)
 	floe("meid", "set", "a:1", "m\u202e")
 	for _, args := range [][]string{
-		{"topics"}, {"links"}, {"history"}, {"subscribers"}, {"subscribers", name}, {"trace", "topic", "A"}, {"meid", "list"},
+		{"topics"}, {"topics", "--wide"}, {"links"}, {"history"}, {"subscribers"}, {"subscribers", name}, {"trace", "topic", "A"}, {"meid", "list"},
 		{"graph"}, {"graph", "--format", "dot"}, {"graph", "--format", "mermaid"}, {"create", name}, {"meid", "owner", "n\u202e"},
 	} {
 		if got := floe(args...); strings.ContainsAny(got, "\x1b\u009b\u202e") || strings.Contains(got, "x\nB") || !strings.Contains(got, "u202e") {
