@@ -19,6 +19,9 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	}
 	parent := strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()))
 	hint := commandHint(Commands(), parent, args[0])
+	if parent == "" && len(args) > 1 { // "topic list" is read as "topics list"
+		hint = cmp.Or(synonymHint(args[0]+"s", args[1]), hint)
+	}
 	if parent == "" && hasWord("stop shutdown", args[0]) {
 		hint = "; stop a node with Ctrl-C, SIGTERM or its service manager"
 	}

@@ -52,6 +52,7 @@ var flagSynonyms = map[string]string{
 	"--id":       "--name --node --node-id",
 	"--join":     "--peers --retry-join --initial-cluster",
 	"--bind":     "--listen --host --addr",
+	"--context":  "--header --headers",
 	"--json":     "--output --format",
 	"--diff":     "--dry-run --check --plan",
 	"--check":    "--dry-run",

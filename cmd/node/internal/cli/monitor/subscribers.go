@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
@@ -125,10 +126,19 @@ func printByTopic(s *command.Session, requested []string, rows []subscriberRow, 
 				s.Linef("\t%s", row.Identity)
 			}
 			printBacklog(s, row.Subscriber)
+			printFailure(s, row.Subscriber)
 		}
 		if n := unnamed[topic]; n > 0 {
 			console.Fprintf(aside, "\t%d more over NATS or HTTP; see floe clients --topic %s\n", n, script.QuoteTopic(topic))
 		}
+	}
+}
+
+// printFailure prints why the queried node cannot deliver to a subscriber, if it cannot. Like the backlog, that goes to
+// stderr.
+func printFailure(s *command.Session, sub api.Subscriber) {
+	if f := sub.Figures; f != nil && f.LastError != "" && (f.State == "retrying" || f.State == "removing") {
+		console.Fprintf(s.Err, "\t  error of %s at %s: %s\n", quoteIdentity(sub.Identity), f.LastFailure.UTC().Format(time.RFC3339), f.LastError)
 	}
 }
 

@@ -65,7 +65,9 @@ type topRates struct {
 	Links     []linkRate     `json:"links"`
 	Endpoints []endpointRate `json:"endpoints"`
 	Routes    []routeRate    `json:"routes"`
-	Backlogs  []api.Backlog  `json:"backlogs"`
+
+	WithLegend bool          `json:"-"`
+	Backlogs   []api.Backlog `json:"backlogs"`
 }
 
 // rates holds rates per second, except for Queued, which is the current backlog.
@@ -264,6 +266,7 @@ func showRates(s *command.Session, r topRates, rows int, live bool) error {
 	if s.JSON {
 		return s.PrintJSONLine(r)
 	}
+	r.WithLegend = console.WritesToTerminal(s.Out)
 	text := r.text() + "\n"
 	if width, height := screenSize(s.Out); live && width > 0 && height > 1 {
 		text = r.fitted(width, height-1) // leave the last line for the cursor
@@ -356,7 +359,16 @@ func (r *topRates) write(to io.Writer) {
 		}
 		return console.Sprintf("%.1f\t  type %d, sub id %d", r.Messages, r.MType, r.SubID)
 	})
+	if r.WithLegend {
+		fmt.Fprint(to, topLegend)
+	}
 }
+
+// topLegend explains the columns whose names do not.
+const topLegend = `
+OFFERED: once for each receiver. ARRIVED: over links, or as RMR messages.
+QUEUED: waiting now. FAILING: unreachable receivers. More: floe top --help
+`
 
 func (r rates) cells() console.Verbatim {
 	return console.Verbatim(console.Sprintf("%.1f\t%.1f\t%.1f\t%d\t", r.Offered, r.Delivered, r.Dropped, r.Queued))

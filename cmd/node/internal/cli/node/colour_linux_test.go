@@ -28,3 +28,13 @@ func TestStartSummaryUsesColourOnTerminal(t *testing.T) {
 		t.Errorf("as JSON: %q", got)
 	}
 }
+
+func TestStartOnATerminalListsListenersOnceAndRepeatsTheWebPageAfterTheElection(t *testing.T) {
+	const reminder = "started; its web page is http://127.0.0.1:"
+	args := append([]string{"start", "--data", t.TempDir()}, clitest.FreePorts...)
+	_, screen := clitest.OnTerminal(t, map[string]string{"NO_COLOR": "1"}, func(screen string) bool { return strings.Contains(screen, reminder) }, args...)
+	before, _, found := strings.Cut(screen, reminder)
+	if !found || !strings.Contains(before, "election won") || !strings.Contains(before, "listening for http") || strings.Contains(screen, "listening: ") {
+		t.Errorf("got %s", screen)
+	}
+}

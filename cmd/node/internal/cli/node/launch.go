@@ -52,10 +52,16 @@ func runLaunches(ctx context.Context, s *command.Session, given *pflag.FlagSet, 
 	defer beginStop()
 	helpers.Go(func() { extendStop(running, s, stopping.Done()) })
 	reloader := newReloader(s.Process, given, plan, launches)
+	var page string
+	var reminder sync.WaitGroup
+	defer reminder.Wait()
 
 	return icebox.Run(ctx, icebox.Host{
 		Stdout: s.Out, Stderr: s.Err, Restarted: logListeners,
-		Stopped: func(left server.Undelivered) { printStopped(s, left) },
+		Stopped: func(left server.Undelivered) {
+			reminder.Wait()
+			printStopped(s, left)
+		},
 		Open: func(ctx context.Context, l *icebox.Launch) (*server.Node, error) {
 			settings := &liveSettings{flags: l.Flags}
 			node, err := openNode(ctx, l, settings)
@@ -64,10 +70,16 @@ func runLaunches(ctx context.Context, s *command.Session, given *pflag.FlagSet, 
 			}
 			return node, err
 		},
-		Announce: func(nodes []*server.Node) { announce(s, given, plan, launches, nodes) },
+		Announce: func(nodes []*server.Node) {
+			announce(s, given, plan, launches, nodes)
+			page = startedOf(launches[0].Config, nodes[0].Info()).Page
+		},
 		Notify: func(ctx context.Context, log hclog.Logger, awaitStarted func() bool, status func() string) {
 			context.AfterFunc(ctx, beginStop) // a stop may also begin without a signal
 			helpers.Go(func() { reloader.run(running, log, hangups) })
+			if page != "" && sharesTerminal(s) {
+				reminder.Go(func() { repeatPage(s, page, awaitStarted) })
+			}
 			notifyState(ctx, s, log, awaitStarted, status)
 		},
 	}, plan, all)
@@ -104,7 +116,9 @@ func announce(s *command.Session, given *pflag.FlagSet, plan *iceconfig.Plan, la
 	icebox.LogVerdicts(nodes[0].Log(), plan)
 	s.JSON = launches[0].Config.LogFormat == "json"
 	for i, n := range nodes {
-		logListeners(n.Log(), n.Info())
+		if !sharesTerminal(s) { // the summary below lists them too
+			logListeners(n.Log(), n.Info())
+		}
 		st := startedOf(launches[i].Config, n.Info())
 		for _, note := range st.Notes {
 			n.Log().Info("access", "note", note)

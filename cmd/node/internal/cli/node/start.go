@@ -166,6 +166,19 @@ func printStarted(s *command.Session, st started) {
 	s.Linef("stop with %s", bold(st.Stop))
 }
 
+// sharesTerminal reports whether a person reads the summary and the log together.
+func sharesTerminal(s *command.Session) bool {
+	return !s.JSON && console.WritesToTerminal(s.Out) && console.WritesToTerminal(s.Err)
+}
+
+// repeatPage prints the address of the web page again once the node has started, because the log of the start pushes
+// the summary up the screen.
+func repeatPage(s *command.Session, page string, awaitStarted func() bool) {
+	if awaitStarted() {
+		s.Linef("started; its web page is %s", paint(s, "36")(page))
+	}
+}
+
 // printStopped prints how many events were left undelivered.
 func printStopped(s *command.Session, left server.Undelivered) {
 	switch {

@@ -2,6 +2,8 @@ package monitor
 
 import (
 	"bufio"
+	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -24,5 +26,20 @@ func TestFindingIsWrappedOnATerminalButAPathIsNot(t *testing.T) {
 	const want = "\nproblems:\n  events of topic äö\n      are in\n      /a/path/longer/than/a/line\n      now [spool]"
 	if got := strings.ReplaceAll(screen, "\r", ""); err != nil || got != want {
 		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+}
+
+func TestTopHasALegendOnlyOnATerminal(t *testing.T) {
+	master, slave := clitest.OpenTerminal(t)
+	var piped strings.Builder
+	for _, out := range []io.Writer{slave, &piped} {
+		if err := showRates(&command.Session{Process: command.Process{Out: out}}, topRates{}, 10, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	fmt.Fprint(slave, "$")
+	screen, err := bufio.NewReader(master).ReadString('$')
+	if legend := "FAILING: unreachable"; err != nil || !strings.Contains(screen, legend) || strings.Contains(piped.String(), legend) {
+		t.Errorf("on a terminal: %q, %v; in a pipe: %q", screen, err, piped.String())
 	}
 }
