@@ -48,10 +48,10 @@ func (troubledNodes) Status(context.Context) api.Status {
 	return api.Status{ClusterID: "c", Node: "n1", Leader: "n1", Term: 1, AppliedIndex: 1, Members: []api.Member{{ID: "n1"}}, Role: "leader",
 		CommitIndex: 1, ContactAge: 1, Version: "v", ClusterVersion: 1, Instance: "i", Topics: 2, Listeners: map[string]string{"http": "h"},
 		UptimeSeconds: 1, Digest: "secret", Problems: []string{"secret"}, Warnings: []string{"secret"},
-		Findings: []api.Finding{{Code: "spool", Topic: "secret", Text: "secret"}},
+		Findings: []api.StatusFinding{{Code: "spool", Topic: "secret", Text: "secret"}},
 		Nodes: []api.NodeReport{{ID: "n1", Answers: true, Role: "leader", Address: "h", Version: "v", AppliedIndex: 1, Lag: 1, ContactAge: 1,
 			DiskFree: 1, DiskReserve: 1, Connections: map[string]int{"http": 1}, UptimeSeconds: 1, Draining: true, Problems: []string{"secret"},
-			Findings: []api.Finding{{Code: "spool", Topic: "secret", Text: "secret"}}},
+			Findings: []api.StatusFinding{{Code: "spool", Topic: "secret", Text: "secret"}}},
 			{ID: "n2", Problems: []string{}}}}
 }
 

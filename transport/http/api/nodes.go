@@ -35,7 +35,7 @@ type Status struct {
 	Warnings []string `json:"warnings"`
 	// Findings holds the problems and then the warnings, with their codes. It is absent if there are none, for a caller
 	// with a grant, and on nodes of v0.9.0 and earlier.
-	Findings []Finding `json:"findings,omitempty"`
+	Findings []StatusFinding `json:"findings,omitempty"`
 	// Nodes holds each node's own report, sorted by id.
 	Nodes []NodeReport `json:"nodes"`
 	// Role is the role of the responding node.
@@ -65,8 +65,8 @@ type Status struct {
 	Certificate *Certificate `json:"certificate,omitempty"`
 }
 
-// Finding is a problem or a warning.
-type Finding struct {
+// StatusFinding is a problem or a warning.
+type StatusFinding struct {
 	// Code is the label of the metric floe_problem or floe_warning; see docs/reference/alerts.md. It is absent if the
 	// finding comes from a node of v0.9.0 or earlier, or from collecting the status, as for an unreachable node.
 	Code string `json:"code,omitempty"`

@@ -199,5 +199,5 @@ type NodeReport struct {
 	// Warnings lists the node's warnings. docs/reference/alerts.md lists the kinds by their codes.
 	Warnings []string `json:"warnings,omitempty"`
 	// Findings holds the node's problems and warnings with their codes. Nodes of v0.9.0 and earlier omit it.
-	Findings []Finding `json:"findings,omitempty"`
+	Findings []StatusFinding `json:"findings,omitempty"`
 }

@@ -7,7 +7,7 @@ import { el, plural, short } from './dom.js';
 const linkedMost = 5; // topics in one line of the banner
 
 /**
- * These are parts of api.Finding and api.Status. A caller with a grant gets no findings.
+ * These are parts of api.StatusFinding and api.Status. A caller with a grant gets no findings.
  * @typedef {{code?: string, warning: boolean, topic?: string, text: string}} Finding
  * @typedef {{problems: string[], findings?: Finding[]}} Status
  */

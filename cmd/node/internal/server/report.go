@@ -130,7 +130,7 @@ func (n *Node) others() []string {
 
 // addReports adds each node's report to out, and sets its findings: the given problems, those of the other nodes, and
 // all warnings.
-func (f nodesAPI) addReports(out *api.Status, problems []api.Finding, members []cluster.MemberInfo, by map[string]api.NodeReport,
+func (f nodesAPI) addReports(out *api.Status, problems []api.StatusFinding, members []cluster.MemberInfo, by map[string]api.NodeReport,
 	failed map[string]error) {
 	by[out.Node] = f.report()
 	former := out.Role == "left" || out.Role == "removed" // members refuse its calls
@@ -166,10 +166,11 @@ func (f nodesAPI) addReports(out *api.Status, problems []api.Finding, members []
 
 // withoutLostStreams removes each node's report that it gets no events from an unreachable node. That node has a
 // problem of its own, often well before gossip gives it up.
-func withoutLostStreams(problems []api.Finding, members []cluster.MemberInfo, by map[string]api.NodeReport) []api.Finding {
+func withoutLostStreams(problems []api.StatusFinding, members []cluster.MemberInfo, by map[string]api.NodeReport) []api.StatusFinding {
 	for _, m := range members {
 		if _, responded := by[m.ID]; !responded && m.Role == "unreachable" {
-			problems = slices.DeleteFunc(problems, func(p api.Finding) bool { return strings.Contains(p.Text, native.LostStream(m.ID)) })
+			lost := native.LostStream(m.ID)
+			problems = slices.DeleteFunc(problems, func(p api.StatusFinding) bool { return strings.Contains(p.Text, lost) })
 		}
 	}
 	return problems

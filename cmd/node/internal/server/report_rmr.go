@@ -15,13 +15,13 @@ const (
 
 // withoutRepeatedApps removes the applications that the leader reports as unreachable from the route managers' problems.
 // The leader's problem has the cause and the remedies.
-func withoutRepeatedApps(problems []api.Finding) []api.Finding {
-	i := slices.IndexFunc(problems, func(p api.Finding) bool { return strings.Contains(p.Text, receiversPhrase) })
+func withoutRepeatedApps(problems []api.StatusFinding) []api.StatusFinding {
+	i := slices.IndexFunc(problems, func(p api.StatusFinding) bool { return strings.Contains(p.Text, receiversPhrase) })
 	if i < 0 {
 		return problems
 	}
 	namedByLeader := func(app string) bool { return strings.Contains(problems[i].Text, " "+app+" (") }
-	var kept []api.Finding
+	var kept []api.StatusFinding
 	for _, problem := range problems {
 		text, list, found := strings.Cut(problem.Text, appsPhrase)
 		if !found {

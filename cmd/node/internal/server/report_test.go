@@ -19,19 +19,19 @@ func TestLostStreamsOfAnUnreachableNodeAreNotListed(t *testing.T) {
 }
 
 func TestFindingsOfOtherNodesKeepTheirCodesAndNameTheNodeOnce(t *testing.T) {
-	failed := api.Finding{Code: "events_failed", Topic: "A", Text: "set aside on node n2"}
-	waiting := api.Finding{Code: "backlog", Warning: true, Topic: "A", Text: "waiting"}
-	shared := api.Finding{Code: "routes", Text: "no routes"}
+	failed := api.StatusFinding{Code: "events_failed", Topic: "A", Text: "set aside on node n2"}
+	waiting := api.StatusFinding{Code: "backlog", Warning: true, Topic: "A", Text: "waiting"}
+	shared := api.StatusFinding{Code: "routes", Text: "no routes"}
 	nodes := []api.NodeReport{
-		{ID: "n2", Answers: true, Findings: []api.Finding{{Code: "spool", Text: "full"}, waiting, failed, shared}},
+		{ID: "n2", Answers: true, Findings: []api.StatusFinding{{Code: "spool", Text: "full"}, waiting, failed, shared}},
 		{ID: "older", Answers: true, Problems: []string{"full"}, Warnings: []string{"waiting", "open"}},
 	}
-	got := []api.Finding{shared}
+	got := []api.StatusFinding{shared}
 	for _, r := range nodes {
 		got = addProblemsOf(got, r)
 	}
 	got = append(got, mergeWarnings(nodes)...)
-	want := []api.Finding{shared, {Code: "spool", Text: "node n2: full"}, failed, {Text: "node older: full"},
+	want := []api.StatusFinding{shared, {Code: "spool", Text: "node n2: full"}, failed, {Text: "node older: full"},
 		{Warning: true, Text: "node older: open"}, waiting}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

@@ -57,20 +57,20 @@ func (n *Node) findings() finding.List {
 }
 
 // clusterProblems returns what this node finds when it collects the status. The reports of the others are added to that.
-func (n *Node) clusterProblems(ctx context.Context, st cluster.Status) []api.Finding {
+func (n *Node) clusterProblems(ctx context.Context, st cluster.Status) []api.StatusFinding {
 	return slices.Concat(
 		findingValues(st.Findings), // cluster.Node.Findings, and unreachable members
-		slices.DeleteFunc(findingValues(n.status.read()), func(f api.Finding) bool { return f.Warning }),
+		slices.DeleteFunc(findingValues(n.status.read()), func(f api.StatusFinding) bool { return f.Warning }),
 		uncodedProblems(n.handover.HeldBy(ctx, unreachable(st.Members))...), // the events that those members hold
 		uncodedProblems(toleranceProblems(st.Members)...),
 	)
 }
 
 // clusterWarnings returns the warnings of all nodes, and those that belong to none.
-func (n *Node) clusterWarnings(nodes []api.NodeReport) []api.Finding {
+func (n *Node) clusterWarnings(nodes []api.NodeReport) []api.StatusFinding {
 	all := mergeWarnings(nodes)
 	for _, text := range n.linkWarnings() {
-		all = append(all, api.Finding{Warning: true, Text: text})
+		all = append(all, api.StatusFinding{Warning: true, Text: text})
 	}
 	return all
 }

@@ -262,8 +262,8 @@ func (n *Node) logWarnings(ctx context.Context) error {
 
 // mergeWarnings lists each distinct warning of the nodes once. It names the nodes unless all that responded have it,
 // or it begins with the node that it is about.
-func mergeWarnings(nodes []api.NodeReport) (warnings []api.Finding) {
-	responded, by, byText := 0, map[string][]string{}, map[string]api.Finding{}
+func mergeWarnings(nodes []api.NodeReport) (warnings []api.StatusFinding) {
+	responded, by, byText := 0, map[string][]string{}, map[string]api.StatusFinding{}
 	for _, r := range nodes {
 		if r.Answers {
 			responded++

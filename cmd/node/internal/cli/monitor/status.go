@@ -114,7 +114,7 @@ func runStatus(ctx context.Context, s *command.Session, c *command.Call) error {
 		hasAll := len(st.Findings) == len(st.Problems)+len(st.Warnings) // an older node sends only the texts
 		st.Problems = slices.Insert(st.Problems, 0, mixed.Error())
 		if hasAll {
-			st.Findings = slices.Insert(st.Findings, 0, api.Finding{Text: mixed.Error()})
+			st.Findings = slices.Insert(st.Findings, 0, api.StatusFinding{Text: mixed.Error()})
 		}
 	}
 	if err != nil {
@@ -190,7 +190,7 @@ func verdict(st api.Status) string {
 }
 
 // printFindings prints a heading and the texts, if there are any. A text ends with its code if findings has one.
-func printFindings(s *command.Session, heading string, texts []string, findings []api.Finding) {
+func printFindings(s *command.Session, heading string, texts []string, findings []api.StatusFinding) {
 	if len(texts) == 0 {
 		return
 	}

@@ -64,7 +64,7 @@ func TestStatusStartsWithItsVerdict(t *testing.T) {
 
 func TestFindingIsOneLineInAPipeAndEndsWithItsCodeIfItHasOne(t *testing.T) {
 	long := strings.Repeat("word ", 60) + "end"
-	st := api.Status{Problems: []string{long, "of an older node"}, Findings: []api.Finding{{Code: "spool", Text: long}}}
+	st := api.Status{Problems: []string{long, "of an older node"}, Findings: []api.StatusFinding{{Code: "spool", Text: long}}}
 	var out strings.Builder
 	printStatus(&command.Session{Process: command.Process{Out: &out}}, st, false)
 	if want := "\nproblems:\n  " + long + " [spool]\n  of an older node\n"; !strings.HasSuffix(out.String(), want) {
@@ -82,7 +82,7 @@ func TestStatusOfANodeHasTheCodeAndTopicOfAFinding(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	want := api.Finding{Code: "backlog", Warning: true, Topic: "orders", Text: st.Warnings[0]}
+	want := api.StatusFinding{Code: "backlog", Warning: true, Topic: "orders", Text: st.Warnings[0]}
 	if !slices.Contains(st.Findings, want) || !slices.Contains(st.Nodes[0].Findings, want) {
 		t.Errorf("got %+v and the node's %+v, want %+v in both", st.Findings, st.Nodes[0].Findings, want)
 	}

@@ -21,7 +21,7 @@ func TestFindingIsWrappedOnATerminalButAPathIsNot(t *testing.T) {
 	}
 	const text = "events of topic äö are in /a/path/longer/than/a/line now"
 	s := &command.Session{Process: command.Process{Out: slave}}
-	printFindings(s, "problems", []string{text}, []api.Finding{{Code: "spool", Text: text}})
+	printFindings(s, "problems", []string{text}, []api.StatusFinding{{Code: "spool", Text: text}})
 	screen, err := bufio.NewReader(master).ReadString(']')
 	const want = "\nproblems:\n  events of topic äö\n      are in\n      /a/path/longer/than/a/line\n      now [spool]"
 	if got := strings.ReplaceAll(screen, "\r", ""); err != nil || got != want {
