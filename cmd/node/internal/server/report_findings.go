@@ -16,7 +16,9 @@ func findingValues(found finding.List) (all []api.StatusFinding) {
 }
 
 // uncodedProblems returns a problem without a code for each text.
-func uncodedProblems(texts ...string) []api.StatusFinding { return findingValues(finding.Of("", texts...)) }
+func uncodedProblems(texts ...string) []api.StatusFinding {
+	return findingValues(finding.Of("", texts...))
+}
 
 // reportedFindings returns a node's problems and warnings. A node of an older release reports only their texts.
 func reportedFindings(r api.NodeReport) (problems, warnings []api.StatusFinding) {
