@@ -274,15 +274,11 @@ func (r *router) giveOwn(s *subscription, msgs []Msg, now int64) int {
 	return took
 }
 
-// offerGroups delivers msgs to queue groups. The publisher's node chooses among the members on all nodes. A node that
-// received forwarded messages prefers its local members, since the messages were sent to it for them.
+// offerGroups delivers msgs to queue groups. The publisher's node chooses among the members on all nodes.
 func (r *router) offerGroups(members []*subscription, msgs []Msg, now int64) {
 	if r.hops > 0 {
-		local := moveFirst(members, func(s *subscription) bool { return s.outlet == nil })
-		if msgs = r.distribute(members[:local], msgs, now); r.hops < maxHops {
-			msgs = r.distribute(members[local:], msgs, now)
-		}
-		r.native.counts.between.Add(uint64(len(msgs)))
+		left := r.offerForwarded(members, msgs, now)
+		r.native.counts.between.Add(uint64(len(left)))
 		return
 	}
 	slices.SortFunc(members, func(a, b *subscription) int { return strings.Compare(a.group, b.group) })
@@ -294,6 +290,24 @@ func (r *router) offerGroups(members []*subscription, msgs []Msg, now int64) {
 		r.distribute(members[:n], msgs, now)
 		members = members[n:]
 	}
+}
+
+// offerForwarded delivers msgs from another node to one group, and returns those that no member accepted. It prefers the
+// local members, since the messages were sent here for them, and passes the rest on to other nodes.
+//
+// Both ends of that second hop check for a silence. A node that was cut off from the publisher's is alone in knowing of
+// it, and a node whose clock was paused too does not know at all.
+func (r *router) offerForwarded(members []*subscription, msgs []Msg, now int64) []Msg {
+	if r.hops > 1 && r.native.refusePassingOn(r.inlet) {
+		return msgs
+	}
+	local := moveFirst(members, func(s *subscription) bool { return s.outlet == nil })
+	msgs = r.distribute(members[:local], msgs, now)
+	canPassOn := len(msgs) > 0 && local < len(members) && r.hops < maxHops
+	if !canPassOn || r.native.refusePassingOn(r.inlet) {
+		return msgs
+	}
+	return r.distribute(members[local:], msgs, now)
 }
 
 // distribute offers msgs to the members of one group, and returns those that no member accepted. Members behind a

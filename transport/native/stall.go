@@ -15,9 +15,11 @@ import (
 const (
 	// reportAfter is how long the stream from a live node must be stalled or closed to count as a problem.
 	reportAfter = 5 * time.Second
+	// delayedFor is how long after a silence the messages on a stream count as delayed.
+	delayedFor = 5 * time.Second
 	// lossShown is how long [Native.Losses] lists a broken stream.
 	lossShown = 10 * time.Minute
-	// uptimeTimeout limits the question whether another node has restarted.
+	// uptimeTimeout limits the request for the uptime of another node.
 	uptimeTimeout = 5 * time.Second
 	// maxUnnoticed exceeds the time for which the end of a stream can go unnoticed.
 	maxUnnoticed = time.Minute
@@ -26,7 +28,8 @@ const (
 // stall tracks the silence of one end of an open stream. It is guarded by Native.mu, except for active.
 type stall struct {
 	stream Stream
-	// active is set while the stream is stalled. It has been since noticed, and has received nothing since silentSince.
+	// active is set while the stream is stalled. It last changed at noticed. A stalled stream has received nothing since
+	// silentSince.
 	active               atomic.Bool
 	noticed, silentSince time.Time
 	// abandoned is the last time at which this node learned that the stream is not worth waiting for: this node stops, or
@@ -99,6 +102,21 @@ func (n *Native) inletStalled(in *inlet) {
 // isStalled reports whether the inlet has an established stream that is stalled. in may be nil. Native.mu must be held.
 func (in *inlet) isStalled() bool { return in != nil && in.acked > 0 && in.stall.active.Load() }
 
+var errOvertaken = errors.New("a member of a queue group left meanwhile, and the others already have later events")
+
+// refusePassingOn reports whether the inlet's stream has just resumed, and reports a loss if so. The caller has messages
+// from that stream which were meant for a queue group member that has left. They may have waited out the silence, while
+// the other members received later ones.
+func (n *Native) refusePassingOn(in *inlet) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if in == nil || time.Since(in.stall.noticed) >= delayedFor {
+		return false
+	}
+	n.reportLoss(in.node, errOvertaken)
+	return true
+}
+
 // noteStart abandons the stream from a node that has just started. If that closes the stream, it waits for the end, and
 // then has the next one opened at once.
 func (n *Native) noteStart(ctx context.Context, node string) {
@@ -131,7 +149,7 @@ type loss struct {
 }
 
 // noteBreach records that an established stream has ended while this node has subscribers. After a timeout, the other
-// node may never return to be asked, so the loss is reported at once. n.mu must be held.
+// node may never return to report its uptime, so the loss is reported at once. n.mu must be held.
 func (n *Native) noteBreach(in *inlet, cause error) {
 	if errors.Is(cause, os.ErrDeadlineExceeded) {
 		n.reportLoss(in.node, cause)

@@ -44,6 +44,18 @@ func (s *stalls) set(stalled bool) {
 	virtual.Wait()
 }
 
+// interrupt stalls and resumes all of the node's streams.
+func (s *stalls) interrupt() {
+	virtual.Wait()
+	s.mu.Lock()
+	all := s.notify
+	s.mu.Unlock()
+	for _, notify := range all {
+		notify(time.Now().Add(-4 * time.Second))
+		notify(time.Time{})
+	}
+}
+
 func (s *stalls) closed() bool {
 	virtual.Wait()
 	s.mu.Lock()
@@ -251,4 +263,43 @@ func TestTimeoutIsALossAtOnceUnlessNoSubscriberCanMissEvents(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The member on n2 takes one message and leaves. The other messages that were sent to n2 pass through two streams.
+func TestMessagesAreNotPassedToAnotherMemberSoonAfterASilence(t *testing.T) {
+	for _, silent := range []string{"n2", "n3"} {
+		for since, passed := range map[time.Duration]bool{0: false, delayedFor - time.Millisecond: false, delayedFor: true} {
+			virtual.Test(t, func(t *testing.T) {
+				net, at := newNet(t, newGroup(t)), map[string]*stalls{"n2": new(stalls), "n3": new(stalls)}
+				nodes := map[string]*Native{"n1": net.start("n1"), "n2": net.start("n2", at["n2"].configure), "n3": net.start("n3", at["n3"].configure)}
+				leaves, stays := connect(t, nodes["n2"], "job g"), connect(t, nodes["n3"], "job g")
+				leaves.Unsubscribe("0", 1)
+				at[silent].interrupt()
+				time.Sleep(since)
+				connect(t, nodes["n1"]).send("job", numbers(100, "%d")...)
+				first, rest, want := leaves.count(), stays.count(), 50
+				if passed {
+					want = 99
+				}
+				dropped, losses := int(nodes[silent].Stats().DroppedBetween), nodes[silent].Losses()
+				if first != 1 || rest != want || dropped != 99-want || (losses == nil) != passed {
+					t.Errorf("%v after a silence at %s: the members got %d and %d; %d dropped; losses %q", since, silent, first, rest, dropped, losses)
+				}
+			})
+		}
+	}
+}
+
+func TestLastMemberThatLeavesAfterASilenceIsNoLoss(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		net, at2 := newNet(t, newGroup(t)), new(stalls)
+		n1, n2 := net.start("n1"), net.start("n2", at2.configure)
+		leaves := connect(t, n2, "job g")
+		leaves.Unsubscribe("0", 3)
+		at2.interrupt()
+		connect(t, n1).send("job", numbers(10, "%d")...)
+		if got, losses := leaves.count(), n2.Losses(); got != 3 || losses != nil {
+			t.Errorf("the member got %d; losses %q", got, losses)
+		}
+	})
 }

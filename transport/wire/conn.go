@@ -132,11 +132,10 @@ type deadlineConn struct {
 
 // Read implements net.Conn, with readLimit as the timeout.
 func (p *deadlineConn) Read(b []byte) (int, error) {
-	n, err := p.readOnce(b)
-	if p.silence != nil && timedOut(n, err) {
-		return p.silence.outlast(func() (int, error) { return p.readOnce(b) }, err)
+	if p.silence == nil {
+		return p.readOnce(b)
 	}
-	return n, err
+	return p.silence.read(func() (int, error) { return p.readOnce(b) })
 }
 
 func (p *deadlineConn) readOnce(b []byte) (int, error) {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/transport/internal/monotime"
 	"floe/transport/internal/tcpinfo"
 )
 
@@ -24,6 +25,21 @@ type silence struct {
 	notify  func(silentSince time.Time)
 	closing *atomic.Bool
 	stalled atomic.Bool
+}
+
+// read calls once, and again during a silence. If this process is paused, the data can be there before the timeout is
+// noticed. That is a silence too, which has just ended.
+func (s *silence) read(once func() (int, error)) (int, error) {
+	began := monotime.Now()
+	n, err := once()
+	if timedOut(n, err) {
+		return s.outlast(once, err)
+	}
+	if took := time.Duration(monotime.Now() - began); n > 0 && took > s.period {
+		s.notify(time.Now().Add(-took))
+		s.notify(time.Time{})
+	}
+	return n, err
 }
 
 // outlast calls read again after it has timed out, until it returns something else or the silence has lasted too long.
