@@ -281,7 +281,7 @@ func (n *Node) Alive(id string) bool {
 	return g == nil || g.Alive(id)
 }
 
-// Uptime asks a member how long its process has been running.
+// Uptime returns how long the process of a member has been running.
 func (n *Node) Uptime(ctx context.Context, id string) (time.Duration, error) {
 	hello, err := n.peers.HelloTo(ctx, id)
 	return time.Duration(hello.Uptime) * time.Millisecond, publicError(err)

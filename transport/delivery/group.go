@@ -29,8 +29,8 @@ func (a ailment) describeWorkers() string {
 	return fmt.Sprintf("repeats an event: %q", fmt.Sprint(a.cause))
 }
 
-// SetAside moves an event in flight to the file of failed events, because its subscriber has refused it for good. It waits
-// for the disk. If the event cannot be written, it is rejected instead.
+// SetAside moves an event in flight to the file of failed events, because its subscriber has refused it permanently. It
+// waits for the disk. If the event cannot be written, it is rejected instead.
 func (r *Receiver) SetAside(ev *Event, cause error) {
 	r.mu.Lock()
 	i := -1

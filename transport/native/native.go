@@ -70,7 +70,7 @@ type Config struct {
 	Open func(ctx context.Context, node string) (Stream, error)
 	// OnStall, if set, is called for each stream before it is read. It works like wire.Stream.OnStall.
 	OnStall func(s Stream, notify func(silentSince time.Time))
-	// Uptime, if set, asks another node how long its process has run. Without it, [Native.Losses] lists only timeouts.
+	// Uptime, if set, returns how long the process of another node has run. Without it, [Native.Losses] lists only timeouts.
 	Uptime func(ctx context.Context, node string) (time.Duration, error)
 	// AckTimeout is how long a worker of a durable queue group may take for an event. The default is 60 s.
 	AckTimeout time.Duration
