@@ -83,6 +83,8 @@ type TraceLine struct {
 	Message *MessageTrace `json:"message,omitempty"`
 	// Missed is the number of events or messages that arrived too fast to be traced.
 	Missed uint64 `json:"missed,omitempty"`
+	// Gap explains why an unknown number of events or messages were not traced. The Go client sets it after a failover.
+	Gap string `json:"gap,omitempty"`
 	// Ended is set in the last line, to the limit that was reached: count or time.
 	Ended string `json:"ended,omitempty"`
 	// Error is set in the last line if the trace fails.

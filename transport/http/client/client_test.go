@@ -444,30 +444,6 @@ func TestStreamThatBreaksOffWithinALineResumesAndNamesTheLoss(t *testing.T) {
 	})
 }
 
-func TestTraceFailsWhenConnectionIsLost(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		ends := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(`{"tracing":"n7"}` + "\n")) })
-		trace, err := newClient(t, 10*time.Second, ends).TraceEvents(t.Context(), "A", 1, time.Minute)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer trace.Close()
-		_, err = trace.Next()
-		wantKind(t, err, api.Unreachable, "the connection to node n7 was lost, and the trace with it: the trace at "+ends+" ended")
-
-		breaksOff := serve(t, func(w http.ResponseWriter, _ *http.Request) {
-			w.Write([]byte(`{"tracing":"n7"}` + "\n" + `{"event":{"top`))
-			w.(http.Flusher).Flush()
-			panic(http.ErrAbortHandler)
-		})
-		trace, err = newClient(t, 10*time.Second, breaksOff).TraceEvents(t.Context(), "A", 1, time.Minute)
-		mustSucceed(t, err)
-		defer trace.Close()
-		_, err = trace.Next()
-		wantKind(t, err, api.Unreachable, "the connection to node n7 was lost")
-	})
-}
-
 // A stream fails over if its node closes the connection, shuts down or is unresponsive. It stops if a node rejects the
 // subscription.
 func TestStreamFailsOverToNextNode(t *testing.T) {

@@ -95,12 +95,13 @@ func TestCallsSurviveOneFailedMachine(t *testing.T) {
 // trial is a running scenario.
 type trial struct {
 	scenario
-	t       *testing.T
-	site    *site
-	client  *client.Client
-	failing *machine
-	healthy *machine
-	struck  chan func() // receives the function that ends the fault, once the fault is complete
+	t         *testing.T
+	site      *site
+	client    *client.Client
+	addresses []string // the client's
+	failing   *machine
+	healthy   *machine
+	struck    chan func() // receives the function that ends the fault, once the fault is complete
 }
 
 // startTrial starts a site with the topic A, and schedules the fault. The call must follow at once.
@@ -111,22 +112,26 @@ func startTrial(t *testing.T, s scenario) *trial {
 	leader := r.site.raft.Leader()
 	_, err = leader.Propose(t.Context(), fsm.CreateTopic{Name: "A"}, "test")
 	mustSucceed(t, err)
-	time.Sleep(time.Second) // every replica has the topic
+	for _, m := range r.site.machines {
+		r.site.raft.Wait("the topic", func() error {
+			_, err := m.node.Read(t.Context())
+			return err
+		})
+	}
 
 	list := slices.Clone(r.site.machines)
 	i := slices.IndexFunc(list, func(m *machine) bool { return (m.node == leader) == s.leads })
 	list[i], list[s.place] = list[s.place], list[i]
 	r.failing = list[s.place]
 	r.healthy = list[(s.place+1)%len(list)]
-	var addresses []string
 	for _, m := range list {
 		address := m.address
 		if s.proxy != 0 {
 			address = startProxy(t, address, s.proxy)
 		}
-		addresses = append(addresses, address)
+		r.addresses = append(r.addresses, address)
 	}
-	r.client = newClient(t, 0, addresses...)
+	r.client = newClient(t, 0, r.addresses...)
 
 	go func() {
 		time.Sleep(s.delay)
@@ -162,6 +167,9 @@ func (r *trial) settle() {
 	time.Sleep(2 * client.DefaultTimeout)
 }
 
+// wanTimeout outlasts an election with --timing wan.
+const wanTimeout = 20 * time.Second
+
 // slowElection reports whether the cluster may be without a leader for longer than the default timeout.
 func (r *trial) slowElection() bool {
 	return r.timing == "wan" && r.leads && r.fault != "draining" && r.fault != "restarting"
@@ -183,18 +191,18 @@ func hasKind(err error, kind api.Kind) bool {
 	return ok && e.Kind == kind
 }
 
+// read is linearizable, so it needs a leader. For slow elections, it has the timeout that the manual names.
 func (r *trial) read() {
 	defer r.settle()
 	var topics []api.Topic
-	read := func() (err error) {
-		topics, err = r.client.Topics(r.t.Context())
-		return err
-	}
-	err := r.inTime(read)
-	// A node that waits for the election may use up its share of the time.
-	if r.slowElection() && (hasKind(err, api.NoQuorum) || hasKind(err, api.Unreachable)) {
-		time.Sleep(client.DefaultTimeout)
-		err = r.inTime(read)
+	var err error
+	if r.slowElection() {
+		topics, err = newClient(r.t, wanTimeout, r.addresses...).Topics(r.t.Context())
+	} else {
+		err = r.inTime(func() (err error) {
+			topics, err = r.client.Topics(r.t.Context())
+			return err
+		})
 	}
 	if err != nil || len(topics) != 1 {
 		r.t.Errorf("got %v, %v, want the topic A", topics, err)
@@ -337,29 +345,27 @@ func (r *trial) watch() {
 	}
 }
 
-// trace does not resume, because it would miss traffic. It must report the loss of its node, and a new one must work.
+// trace must report a gap if it changes its node.
 func (r *trial) trace() {
 	defer r.settle()
 	ctx, cancel := r.streamContext()
 	defer cancel()
 	r.publishEvents()
-	follow := func() error {
-		var trace *client.Trace
-		mustSucceed(r.t, r.inTime(func() (err error) {
-			trace, err = r.client.TraceEvents(ctx, "A", 100, time.Minute)
-			return err
-		}))
-		defer trace.Close()
-		for {
-			line, err := trace.Next()
-			if err != nil || line.Event != nil && line.Event.Operation == "last" {
-				return err
-			}
+	var trace *client.Trace
+	mustSucceed(r.t, r.inTime(func() (err error) {
+		trace, err = r.client.TraceEvents(ctx, "A", 100, time.Minute)
+		return err
+	}))
+	defer trace.Close()
+	for {
+		node := trace.Node
+		line, err := trace.Next()
+		mustSucceed(r.t, err)
+		if trace.Node != node && line.Gap == "" {
+			r.t.Errorf("the trace moved from %s to %s without a gap", node, trace.Node)
+		}
+		if line.Event != nil && line.Event.Operation == "last" {
+			return
 		}
 	}
-	err := follow()
-	if lostItsNode := r.place == 0 && r.when != beforeCall; lostItsNode && (hasKind(err, api.Unreachable) || hasKind(err, api.NotReady)) {
-		err = follow()
-	}
-	mustSucceed(r.t, err)
 }

@@ -3,6 +3,8 @@ package client
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -18,7 +20,15 @@ type Trace struct {
 	Node string
 	// Coverage lists the nodes on which the trace runs, and those on which it does not. Next keeps it current.
 	Coverage *api.TraceCoverage
-	lines    *lineStream
+
+	client *Client
+	ctx    context.Context // canceled by Close, or with the context that started the trace
+	end    context.CancelFunc
+	path   string
+	filter url.Values
+	left   int // events or messages that are still to be traced
+	until  time.Time
+	lines  *lineStream
 }
 
 // TraceEvents starts a trace of a topic's next count events on the first node that accepts it. The trace also stops
@@ -44,20 +54,34 @@ func (c *Client) TraceMessages(ctx context.Context, f api.MessageFilter, count i
 	return c.trace(ctx, "/v1/trace/message/next", query, count, wait)
 }
 
-func (c *Client) trace(ctx context.Context, path string, query url.Values, count int, wait time.Duration) (*Trace, error) {
-	query.Set("count", strconv.Itoa(count))
-	query.Set("for", wait.String())
-	r := request{method: http.MethodGet, path: path, query: query}
-	lines, err := c.openFirst(ctx, c.newRotation(), "the trace at ", r)
-	if err != nil {
+func (c *Client) trace(ctx context.Context, path string, filter url.Values, count int, wait time.Duration) (*Trace, error) {
+	t := &Trace{client: c, path: path, filter: filter, left: count}
+	t.ctx, t.end = context.WithCancel(ctx)
+	if err := t.open(c.newRotation(), wait); err != nil {
+		t.end()
 		return nil, err
 	}
-	coverage := cmp.Or(lines.first.Coverage, &api.TraceCoverage{Traced: []string{lines.first.Tracing}})
-	return &Trace{Node: lines.first.Tracing, Coverage: coverage, lines: lines}, nil
+	return t, nil
 }
 
-// Next returns the next line that is not a heartbeat. A line with Ended set is the last. A trace does not fail over,
-// because it would miss the traffic in between.
+// open requests the rest of the trace from the first node that accepts it, starting at from.
+func (t *Trace) open(from rotation, wait time.Duration) error {
+	query := maps.Clone(t.filter)
+	query.Set("count", strconv.Itoa(t.left))
+	query.Set("for", wait.String())
+	lines, err := t.client.openFirst(t.ctx, from, "the trace at ", request{method: http.MethodGet, path: t.path, query: query})
+	if err != nil {
+		return err
+	}
+	t.lines = lines
+	t.until = time.Now().Add(wait)
+	t.Node = lines.first.Tracing
+	t.Coverage = cmp.Or(lines.first.Coverage, &api.TraceCoverage{Traced: []string{t.Node}})
+	return nil
+}
+
+// Next returns the next line that is not a heartbeat. A line with Ended set is the last. If its node fails, the trace
+// resumes on another one, and a line with Gap set reports that the traffic in between was missed.
 func (t *Trace) Next() (api.TraceLine, error) {
 	for {
 		if line, err := t.NextOrCoverage(); err != nil || line.Coverage == nil {
@@ -74,8 +98,11 @@ func (t *Trace) NextOrCoverage() (api.TraceLine, error) {
 		if err == nil && line.Error != nil {
 			err = line.Error
 		}
-		if lost := line.Error == nil && canFailOver(err); lost {
-			err = errorf(api.Unreachable, "the connection to node %s was lost, and the trace with it: %v", t.Node, err)
+		if canFailOver(err) {
+			return t.resume(line, err)
+		}
+		if line.Event != nil || line.Message != nil {
+			t.left--
 		}
 		if err == nil && line.Coverage != nil {
 			t.cover(*line.Coverage)
@@ -85,6 +112,26 @@ func (t *Trace) NextOrCoverage() (api.TraceLine, error) {
 			return line, err
 		}
 	}
+}
+
+// resume continues a trace whose node has failed with the error lost, and returns the gap. last is the line that it read
+// last. If no node accepts the trace, the error is about the node that was lost.
+func (t *Trace) resume(last api.TraceLine, lost error) (api.TraceLine, error) {
+	t.lines.close()
+	if t.left <= 0 {
+		return api.TraceLine{Ended: "count"}, nil
+	}
+	node, from := t.Node, t.client.rotationAt(t.lines.address)
+	from.next++
+	if pause(t.ctx) {
+		if wait := time.Until(t.until); wait > 0 && t.open(from, wait) == nil {
+			return api.TraceLine{Gap: fmt.Sprintf("the connection to node %s was lost: %v; resumed on node %s", node, lost, t.Node)}, nil
+		}
+	}
+	if last.Error != nil {
+		return last, lost
+	}
+	return last, errorf(api.Unreachable, "the connection to node %s was lost, and the trace with it: %v", node, lost)
 }
 
 // cover applies a change to t.Coverage.
@@ -111,4 +158,7 @@ func (c *Client) IncomingLinks(ctx context.Context, topic string) ([]api.Incomin
 }
 
 // Close stops the trace.
-func (t *Trace) Close() { t.lines.close() }
+func (t *Trace) Close() {
+	t.end()
+	t.lines.close()
+}

@@ -114,7 +114,7 @@ func needNext(c *command.Call) error {
 	return nil
 }
 
-// clitest.WaitFor returns the validated value of --for.
+// waitFor returns the validated value of --for.
 func waitFor(c *command.Call) (time.Duration, error) {
 	wait := c.Duration("for")
 	if wait > maxNextWait {
@@ -191,6 +191,10 @@ func printTrace(ctx context.Context, s *command.Session, c *command.Call, trace 
 		if line.Missed > 0 {
 			console.Fprintf(s.Err, "node %s: %s could not be traced\n", cmp.Or(line.Node, trace.Node),
 				api.Plural(int(line.Missed), what))
+		}
+		if line.Gap != "" {
+			console.Fprintf(s.Err, "warning: some %ss may not have been traced: %s\n", what, line.Gap)
+			printCoverage(s, api.TraceCoverage{Untraced: trace.Coverage.Untraced})
 		}
 		if line.Coverage != nil {
 			printCoverage(s, *line.Coverage)
