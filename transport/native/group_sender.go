@@ -41,6 +41,7 @@ type attempt struct {
 type groupSender struct {
 	native   *Native
 	receiver *delivery.Receiver
+	topic    string
 	group    string
 	due      atomic.Bool // a burst is going to call Flush
 
@@ -60,6 +61,7 @@ type groupSender struct {
 	bytes    int         // of those
 	refusing *site       // the source of the last Nak, if any; only its via is set
 	excused  []uint32    // checksums of the last events that were returned
+	lastAck  int64       // when a worker last acknowledged an event; see Budget.Now
 	timer    *time.Timer // expires no later than the first deadline; nil if it is not running
 }
 
@@ -72,7 +74,7 @@ type site struct {
 
 // GroupSender returns the sender for a durable queue group of a topic. The cluster must be at [fsm.Version10] or later.
 func (n *Native) GroupSender(r *delivery.Receiver, topic, group string) delivery.Sender {
-	s := &groupSender{native: n, receiver: r, group: group}
+	s := &groupSender{native: n, receiver: r, topic: topic, group: group}
 	s.router = router{native: n, burst: new(delivery.Burst)}
 	s.router.envelope = envelope{subject.Append(nil, topic), []byte(group), hopsEvent}
 	return s
@@ -281,6 +283,9 @@ func (s *groupSender) conclude(a *attempt, v verdict, b *delivery.Burst) {
 	}
 	s.mu.Lock()
 	ev := s.release(a)
+	if v == verdictDone && ev != nil {
+		s.lastAck = s.native.budget.Now()
+	}
 	if v == verdictFailed {
 		s.refusing = &site{via: a.via}
 	}
@@ -312,9 +317,13 @@ func (s *groupSender) conclude(a *attempt, v verdict, b *delivery.Burst) {
 // excuse reports whether an event is lost for the first time. A worker that handles events concurrently can crash on any of
 // them, so the second loss is a failure.
 func (s *groupSender) excuse(ev *delivery.Event) bool {
-	sum := crc32.ChecksumIEEE(ev.Tail)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.excuseLocked(ev)
+}
+
+func (s *groupSender) excuseLocked(ev *delivery.Event) bool {
+	sum := crc32.ChecksumIEEE(ev.Tail)
 	if slices.Contains(s.excused, sum) {
 		return false
 	}
@@ -344,18 +353,26 @@ func (s *groupSender) restart(a *attempt) {
 	}
 }
 
-// expire fails the attempts whose time is up, and forgets those that have been overdue for long enough.
+// expire ends the attempts whose time is up, and forgets those that have been overdue for long enough. If the group has
+// acknowledged other events meanwhile, one worker probably hangs, so its events count as lost. Failed events would be repeated
+// one at a time, while the healthy workers idle.
 func (s *groupSender) expire() {
 	s.mu.Lock()
 	timeout, now := int64(s.native.config.AckTimeout), s.native.budget.Now()
 	next := now + timeout
-	var late []*delivery.Event
+	var late, lost []*delivery.Event
 	s.attempts = slices.DeleteFunc(s.attempts, func(a *attempt) (forget bool) {
 		switch {
 		case a.deadline > now:
 			next = min(next, a.deadline)
 		case a.event != nil:
-			late = append(late, s.release(a))
+			othersWork := s.lastAck > a.deadline-timeout
+			ev := s.release(a)
+			if othersWork && s.excuseLocked(ev) {
+				lost = append(lost, ev)
+			} else {
+				late = append(late, ev)
+			}
 			a.deadline = now + (overdueFor-1)*timeout
 		default:
 			s.native.attempts.remove(a)
@@ -369,8 +386,15 @@ func (s *groupSender) expire() {
 		s.timer.Reset(time.Duration(next - now))
 	}
 	s.mu.Unlock()
+	if lost != nil {
+		s.native.log.Warn("a worker has not answered, so its events are repeated", "topic", s.topic, "group", s.group,
+			"events", len(lost), "error", delivery.ErrNoAck)
+		s.receiver.Return(lost)
+	}
 	if late != nil {
 		s.fail(delivery.ErrNoAck, late...)
+	}
+	if lost != nil || late != nil {
 		s.Ready(nil)
 	}
 }

@@ -272,6 +272,42 @@ func TestSlowOrFrozenWorkerDoesNotStarveAFastOne(t *testing.T) {
 	}
 }
 
+func TestTimeoutsOfAHungWorkerDoNotIdleTheOthers(t *testing.T) {
+	onEitherNode(t, 5*time.Second, func(t *testing.T, c *groupCluster, at int) {
+		c.work(at, "orders", frozen)
+		for range 3 {
+			c.work(0, "orders", acksAfter(time.Second))
+		}
+		time.Sleep(time.Second)
+		c.publish(0, "e", 210) // the hung worker gets a quarter, which the others need 18 s for
+		time.Sleep(85 * time.Second)
+		virtual.Wait()
+		c.with(func() {
+			if len(c.acked) != 210 || len(c.setAside) != 0 {
+				t.Errorf("%d acknowledged, %d set aside", len(c.acked), len(c.setAside))
+			}
+		})
+	})
+}
+
+func TestUnansweredEventIsSetAsideWhileOthersAreAcknowledged(t *testing.T) {
+	onEitherNode(t, 5*time.Second, func(t *testing.T, c *groupCluster, at int) {
+		c.work(at, "orders", func(_ context.Context, payload string, _ func()) string {
+			if payload == "bad0" {
+				return ""
+			}
+			return "+ACK"
+		})
+		c.publish(0, "bad", 1)
+		for i := range 10 {
+			time.Sleep(25 * time.Second)
+			c.publish(0, fmt.Sprint(i, "-"), 1)
+		}
+		time.Sleep(time.Second)
+		c.want(10, 1, 2)
+	})
+}
+
 func TestEventsOfALostWorkerAreRepeatedAtOnce(t *testing.T) {
 	onEitherNode(t, 5*time.Second, func(t *testing.T, c *groupCluster, at int) {
 		w := c.work(at, "orders", frozen)
