@@ -6,26 +6,46 @@ import (
 	"io"
 	"net"
 	"os"
-	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest/needs"
 	"floe/transport/http/backup"
+	"floe/transport/wire"
 )
 
 func TestRestoreNoticesAnOriginalWithTLS(t *testing.T) {
 	dir := clitest.MakeCerts(t, "n1")
 	_, address := clitest.StartNode(t, clitest.TLSFlags(dir, "n1")...)
 	credentials := []string{"--tls-ca", dir + "/ca.crt", "--tls-cert", dir + "/n1.crt", "--tls-key", dir + "/n1.key"}
-	clitest.MustRun(t, address, append([]string{"backup", dir + "/b"}, credentials...)...)
-	for want, flags := range map[string][]string{"is running": credentials, "may be running": nil} {
-		code, out, errs := clitest.RunPatiently(t, nil, slices.Concat([]string{"restore", dir + "/b", "--data", t.TempDir()}, flags)...)
+	var file string
+	code, _, errs := runUnstarved(t, func() []string {
+		file = t.TempDir() + "/b"
+		return append([]string{"backup", file, "--addr", address}, credentials...)
+	})
+	if code != 0 {
+		t.Fatalf("backup: exit code %d, stderr %q", code, errs)
+	}
+	for want, flags := range map[string][]string{"is running": credentials, "is in use, but rejects the request": nil} {
+		code, out, errs := runUnstarved(t, func() []string { return append([]string{"restore", file, "--data", t.TempDir()}, flags...) })
 		if code != 0 || !strings.Contains(out, want) || !strings.Contains(out, "in standby") {
 			t.Errorf("exit code %d, stdout %q, stderr %q; want %q and a standby", code, out, errs, want)
 		}
 	}
+}
+
+// runUnstarved returns the result of the first run of a command that ends within the handshake timeout. The node runs in
+// this process, so it really is unresponsive if the process gets no processor for that long, and --timeout does not help.
+func runUnstarved(t *testing.T, args func() []string) (code int, stdout, stderr string) {
+	t.Helper()
+	clitest.WaitFor(t, func() bool {
+		began := time.Now()
+		code, stdout, stderr = clitest.RunPatiently(t, nil, args()...)
+		return time.Since(began) < wire.DefaultHandshakeTimeout
+	})
+	return code, stdout, stderr
 }
 
 func TestRestoreNoticesAPausedOriginal(t *testing.T) {
