@@ -144,6 +144,7 @@ func runSalvage(ctx context.Context, s *command.Session, c *command.Call) error 
 	}
 	s.Linef("to deliver each of these to its receiver: floe pub --replay FILE --speed max")
 	s.Linef("a subscriber that the cluster lacks, as after a restore of an earlier backup, must subscribe again first")
+	s.Linef("declare such a queue group again with floe group add")
 	return nil
 }
 
