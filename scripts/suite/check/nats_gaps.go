@@ -13,6 +13,9 @@ const brokenStreamText = "missed any events that were published on node"
 
 // NATSGapsReported checks that floe status reported each gap: messages that a subscriber missed between two others of
 // the same publisher. Both clients stayed connected throughout a gap, so no restart explains it.
+//
+// A new subscriber can get some of the messages that were in flight for an earlier one, so a message counts only if it was
+// sent once the subscription was confirmed. The workload records its first delivery after that.
 func NATSGapsReported(run NATSRun, notes []history.Event) Verdict {
 	v := newVerdict(NATSGaps)
 	sent := map[eventID]NATSRecord{}
@@ -22,9 +25,13 @@ func NATSGapsReported(run NATSRun, notes []history.Event) Verdict {
 		}
 	}
 	last, deliveries, gaps := map[stream]uint64{}, 0, 0
+	confirmed := map[string]int64{}
 	for _, r := range run.Records {
 		if r.Subscriber == "" || r.grouped() {
 			continue
+		}
+		if _, known := confirmed[r.Subscriber]; !known {
+			confirmed[r.Subscriber] = r.Start
 		}
 		deliveries++
 		k := stream{r.Subscriber, r.Publisher}
@@ -32,7 +39,7 @@ func NATSGapsReported(run NATSRun, notes []history.Event) Verdict {
 		last[k] = max(previous, r.Seq)
 		for seq := previous + 1; previous > 0 && seq < r.Seq; seq++ {
 			missed, published := sent[eventID{r.Publisher, seq}]
-			if !published || missed.Outcome != history.OK {
+			if !published || missed.Outcome != history.OK || missed.Start < confirmed[r.Subscriber] {
 				continue
 			}
 			gaps++

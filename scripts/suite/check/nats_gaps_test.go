@@ -15,10 +15,12 @@ func TestGapOfAConnectedNATSSubscriberMustBeReported(t *testing.T) {
 		problem string
 		at      time.Duration
 		faults  []check.Fault
+		late    bool // the subscription was confirmed after the messages were sent
 		want    check.Result
 	}{
 		"no gap":                        {got: []int{0, 1, 2}, want: check.Kept},
 		"subscribed late":               {got: []int{2}, want: check.Kept},
+		"sent before the subscription":  {got: []int{0, 2}, late: true, want: check.Kept},
 		"unreported":                    {got: []int{0, 2}, want: check.Broken},
 		"reported":                      {got: []int{0, 2}, problem: report + "n1 while", at: 40 * time.Second, want: check.Kept},
 		"reported for another node":     {got: []int{0, 2}, problem: report + "n3 while", at: 40 * time.Second, want: check.Broken},
@@ -33,7 +35,11 @@ func TestGapOfAConnectedNATSSubscriberMustBeReported(t *testing.T) {
 					Subject: check.NATSPlain, Outcome: history.OK, Span: millis(30_000, 30_001)})
 			}
 			for _, i := range c.got {
-				run.Records = append(run.Records, deliveredOn(run.Records[i], "n2"))
+				delivery := deliveredOn(run.Records[i], "n2")
+				if c.late {
+					delivery.Span = millis(30_100, 30_100)
+				}
+				run.Records = append(run.Records, delivery)
 			}
 			notes := []history.Event{{Func: check.StatusNote, Time: int64(c.at), Value: &history.Value{Problems: []string{c.problem}}}}
 			if v := check.NATSGapsReported(run, notes); v.Result != c.want {
