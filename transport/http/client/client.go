@@ -135,6 +135,9 @@ func (c *Client) call(ctx context.Context, r request, out any) error {
 	if c.plan != nil && r.change {
 		return c.requestPlan(ctx, r)
 	}
+	if r.method == http.MethodGet && !c.isLocalRead(r) {
+		return c.readFirst(ctx, r, out)
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
 	return c.preferMember(ctx, r, func(address string, r request, left int) error { return c.try(ctx, address, r, left, out) })
@@ -180,19 +183,33 @@ func (c *Client) share(ctx context.Context, left int) time.Duration {
 }
 
 func (c *Client) send(ctx context.Context, address string, r request, out any) error {
-	response, err := c.start(ctx, address, r)
+	body, err := c.fetch(ctx, address, r)
 	if err != nil {
 		return err
+	}
+	return decode(address, body, out)
+}
+
+// fetch sends a request and returns the body of the response.
+func (c *Client) fetch(ctx context.Context, address string, r request) ([]byte, error) {
+	response, err := c.start(ctx, address, r)
+	if err != nil {
+		return nil, err
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, int64(c.answerLimit)+1))
 	if err != nil {
 		c.skipIfSilent(address, err)
-		return transportError(address, r, err)
+		return nil, transportError(address, r, err)
 	}
 	if len(body) > c.answerLimit {
-		return errorf(api.TooLarge, "%s: the response is over the limit of %d bytes", address, c.answerLimit)
+		return nil, errorf(api.TooLarge, "%s: the response is over the limit of %d bytes", address, c.answerLimit)
 	}
+	return body, nil
+}
+
+// decode stores the body of a response in out, which may be nil or a *[]byte.
+func decode(address string, body []byte, out any) error {
 	if out == nil {
 		return nil
 	}

@@ -8,11 +8,15 @@ import (
 
 var errNoMember = errors.New("the node is in no cluster")
 
+// isLocalRead reports whether a node responds to r from its local replica, without a leader.
+func (c *Client) isLocalRead(r request) bool {
+	return !r.change && (c.config.Stale || r.path == "/v1/status" || r.path == "/v1/members")
+}
+
 // preferMember is like failover. But a node that is in no cluster still describes the one that it last knew, so such a
 // response counts only if no member gives one.
 func (c *Client) preferMember(ctx context.Context, r request, try func(address string, r request, left int) error) error {
-	localRead := !r.change && (c.config.Stale || r.path == "/v1/status" || r.path == "/v1/members")
-	r.fromMember = localRead && len(c.config.Addresses) > 1
+	r.fromMember = c.isLocalRead(r) && len(c.config.Addresses) > 1
 	outsider := ""
 	err := c.failover(ctx, func(address string, left int) error {
 		if outsider != "" {

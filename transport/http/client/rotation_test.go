@@ -3,9 +3,11 @@ package client_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -289,6 +291,28 @@ func TestStreamOpensOnASlowNodeOrAfterOneThatIsLoading(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The healthy nodes respond once they have elected a leader, which takes longer than their shares together.
+func TestReadWaitsForAnElectionWhereverTheLostLeaderIsListed(t *testing.T) {
+	const election = 4 * time.Second
+	for name, lost := range map[string]func(*testing.T) string{"frozen": silent, "killed": refused} {
+		for place := range 3 {
+			memnet.Run(t, fmt.Sprint(name, " at ", place), func(t *testing.T) {
+				began := time.Now()
+				follower := func(w http.ResponseWriter, r *http.Request) {
+					if wake.After(r.Context(), election-time.Since(began)) {
+						healthyNode(w, r)
+					}
+				}
+				addresses := slices.Insert([]string{serve(t, follower), serve(t, follower)}, place, lost(t))
+				operations["read"](t, newClient(t, client.DefaultTimeout, addresses...))
+				if took := time.Since(began); took != election {
+					t.Errorf("the read took %v, want %v", took, election)
+				}
+			})
+		}
+	}
 }
 
 func TestProxyErrorCountsAsABrokenConnection(t *testing.T) {
