@@ -303,3 +303,16 @@ func TestLastMemberThatLeavesAfterASilenceIsNoLoss(t *testing.T) {
 		}
 	})
 }
+
+func TestMembersThatStayGetEveryMessageAfterASilence(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		net, at2 := newNet(t, newGroup(t)), new(stalls)
+		n1, n2, n3 := net.start("n1"), net.start("n2", at2.configure), net.start("n3")
+		resumed, other := connect(t, n2, "job g"), connect(t, n3, "job g")
+		at2.interrupt()
+		connect(t, n1).send("job", numbers(100, "%d")...)
+		if got, rest, losses := resumed.count(), other.count(), n2.Losses(); got != 50 || rest != 50 || losses != nil {
+			t.Errorf("the members got %d and %d; losses %q", got, rest, losses)
+		}
+	})
+}

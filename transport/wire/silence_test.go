@@ -173,6 +173,19 @@ func TestReadThatOutlastsItsTimeoutIsASilenceThatHasEnded(t *testing.T) {
 	}
 }
 
+func TestReadThatFailsAfterAPauseDoesNotResumeTheStream(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := silence{period: 4 * time.Second, notify: func(time.Time) { t.Error("a silence was reported") }}
+		_, err := s.read(func() (int, error) {
+			time.Sleep(time.Minute)
+			return 0, net.ErrClosed
+		})
+		if !errors.Is(err, net.ErrClosed) {
+			t.Errorf("got %v, want the error of the read", err)
+		}
+	})
+}
+
 // eventNode is one process of a node that exchanges events over real streams.
 type eventNode struct {
 	*native.Native

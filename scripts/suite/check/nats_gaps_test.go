@@ -36,7 +36,7 @@ func TestGapOfAConnectedNATSSubscriberMustBeReported(t *testing.T) {
 			}
 			for _, i := range c.got {
 				delivery := deliveredOn(run.Records[i], "n2")
-				if c.late {
+				if c.late || i > 0 {
 					delivery.Span = millis(30_100, 30_100)
 				}
 				run.Records = append(run.Records, delivery)

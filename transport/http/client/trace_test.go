@@ -33,7 +33,7 @@ func serveOneTrace(t *testing.T, ending string) (address string) {
 			w.WriteHeader(http.StatusBadGateway)
 			return
 		}
-		fmt.Fprint(w, `{"tracing":"n7"}`+"\n"+tracedEvent)
+		fmt.Fprint(w, `{"tracing":"n7"}`+"\n{}\n"+tracedEvent) // a heartbeat does not count
 		w.(http.Flusher).Flush()
 		time.Sleep(5 * time.Second)
 		fmt.Fprint(w, ending)
@@ -66,6 +66,22 @@ func TestTraceResumesWithItsRemainingCountAndTime(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTraceResumesAtTheNodeAfterItsOwnWithAPause(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		endsAtOnce := func(node string) string { return serve(t, respond(200, api.TraceLine{Tracing: node})) }
+		trace, err := newClient(t, 0, endsAtOnce("n1"), endsAtOnce("n2")).TraceMessages(t.Context(), api.MessageFilter{}, 1, time.Minute)
+		mustSucceed(t, err)
+		defer trace.Close()
+		for _, want := range []string{"n2", "n1"} {
+			began := time.Now()
+			_, err := trace.Next()
+			if err != nil || trace.Node != want || time.Since(began) == 0 {
+				t.Errorf("resumed on %s after %v with the error %v, want %s after a pause", trace.Node, time.Since(began), err, want)
+			}
+		}
+	})
 }
 
 func TestTraceFailsIfNoNodeTakesOver(t *testing.T) {

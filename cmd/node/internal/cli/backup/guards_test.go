@@ -110,7 +110,7 @@ func TestSalvageKeepsAnEarlierRecording(t *testing.T) {
 	if code != 0 || !strings.Contains(out, ": 1 event from") {
 		t.Fatalf("exit %d: %s%s", code, out, errs)
 	}
-	if !strings.Contains(out, "must subscribe again first") {
+	if !strings.Contains(out, "must subscribe again first") || !strings.Contains(out, "floe group add") {
 		t.Errorf("no advice for a subscriber that a restore has removed: %s", out)
 	}
 	runKeeping(t, spool, 1, "file exists", "salvage", spool)
