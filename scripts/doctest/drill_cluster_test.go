@@ -90,6 +90,8 @@ func drillDisposableMachines(d *drill) {
 	d.retry("floe status --check")
 	for i, id := range []string{"n3", "m1"} {
 		d.loseNodes(id)
+		// No platform starts a machine within one heartbeat. The leader would still take the crashed node for a live voter.
+		d.letTrafficRun(20)
 		start(fmt.Sprint("m", i+3), hosts[i+1])
 		d.check("replace the crashed "+id, lostDisk)
 	}
