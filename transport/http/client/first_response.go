@@ -33,6 +33,9 @@ type attempt[T any] struct {
 func (f firstResponse[T]) await(ctx context.Context, from rotation) (*attempt[T], error) {
 	c := f.client
 	deadline := time.Now().Add(c.config.Timeout)
+	if callers, ok := ctx.Deadline(); ok && callers.Before(deadline) {
+		deadline = callers
+	}
 	left := len(c.config.Addresses)
 	finished := make(chan *attempt[T], left)
 	var started, pending []*attempt[T] // in the order of their start

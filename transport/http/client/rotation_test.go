@@ -315,6 +315,32 @@ func TestReadWaitsForAnElectionWhereverTheLostLeaderIsListed(t *testing.T) {
 	}
 }
 
+func TestNodesShareTheDeadlineOfAShorterContext(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		began := time.Now()
+		_, err := newClient(t, time.Minute, silent(t), serve(t, healthyNode)).Top(ctx)
+		if took := time.Since(began); err != nil || took != time.Second/2 {
+			t.Errorf("got %v after %v, want a response after half a second", err, took)
+		}
+		_, err = newClient(t, time.Minute, silent(t), silent(t)).Top(ctx)
+		wantKind(t, err, api.Unreachable, "no answer in time")
+	})
+}
+
+func TestStreamOpensOnTheNextNodeIfOneEndsBeforeItConfirms(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		empty := serve(t, func(http.ResponseWriter, *http.Request) {})
+		stream, err := newClient(t, 0, empty).Subscribe(t.Context(), []string{"A"})
+		if stream != nil {
+			t.Error("a stream was opened without a confirmation")
+		}
+		wantKind(t, err, api.Unreachable, "ended")
+		operations["stream"](t, newClient(t, 0, empty, serve(t, healthyNode)))
+	})
+}
+
 func TestProxyErrorCountsAsABrokenConnection(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		healthy := serve(t, healthyNode)
