@@ -20,7 +20,12 @@ type Trace struct {
 	Node string
 	// Coverage lists the nodes on which the trace runs, and those on which it does not. Next keeps it current.
 	Coverage *api.TraceCoverage
+	lines    *lineStream
+	rest     *traceRequest // a pointer, which keeps Trace comparable
+}
 
+// traceRequest is what a trace needs to continue on another node.
+type traceRequest struct {
 	client *Client
 	ctx    context.Context // canceled by Close, or with the context that started the trace
 	end    context.CancelFunc
@@ -28,7 +33,6 @@ type Trace struct {
 	filter url.Values
 	left   int // events or messages that are still to be traced
 	until  time.Time
-	lines  *lineStream
 }
 
 // TraceEvents starts a trace of a topic's next count events on the first node that accepts it. The trace also stops
@@ -55,10 +59,10 @@ func (c *Client) TraceMessages(ctx context.Context, f api.MessageFilter, count i
 }
 
 func (c *Client) trace(ctx context.Context, path string, filter url.Values, count int, wait time.Duration) (*Trace, error) {
-	t := &Trace{client: c, path: path, filter: filter, left: count}
-	t.ctx, t.end = context.WithCancel(ctx)
+	t := &Trace{rest: &traceRequest{client: c, path: path, filter: filter, left: count}}
+	t.rest.ctx, t.rest.end = context.WithCancel(ctx)
 	if err := t.open(c.newRotation(), wait); err != nil {
-		t.end()
+		t.rest.end()
 		return nil, err
 	}
 	return t, nil
@@ -66,15 +70,16 @@ func (c *Client) trace(ctx context.Context, path string, filter url.Values, coun
 
 // open requests the rest of the trace from the first node that accepts it, starting at from.
 func (t *Trace) open(from rotation, wait time.Duration) error {
-	query := maps.Clone(t.filter)
-	query.Set("count", strconv.Itoa(t.left))
+	query := maps.Clone(t.rest.filter)
+	query.Set("count", strconv.Itoa(t.rest.left))
 	query.Set("for", wait.String())
-	lines, err := t.client.openFirst(t.ctx, from, "the trace at ", request{method: http.MethodGet, path: t.path, query: query})
+	r := request{method: http.MethodGet, path: t.rest.path, query: query}
+	lines, err := t.rest.client.openFirst(t.rest.ctx, from, "the trace at ", r)
 	if err != nil {
 		return err
 	}
 	t.lines = lines
-	t.until = time.Now().Add(wait)
+	t.rest.until = time.Now().Add(wait)
 	t.Node = lines.first.Tracing
 	t.Coverage = cmp.Or(lines.first.Coverage, &api.TraceCoverage{Traced: []string{t.Node}})
 	return nil
@@ -102,7 +107,7 @@ func (t *Trace) NextOrCoverage() (api.TraceLine, error) {
 			return t.resume(line, err)
 		}
 		if line.Event != nil || line.Message != nil {
-			t.left--
+			t.rest.left--
 		}
 		if err == nil && line.Coverage != nil {
 			t.cover(*line.Coverage)
@@ -118,13 +123,13 @@ func (t *Trace) NextOrCoverage() (api.TraceLine, error) {
 // last. If no node accepts the trace, the error is about the node that was lost.
 func (t *Trace) resume(last api.TraceLine, lost error) (api.TraceLine, error) {
 	t.lines.close()
-	if t.left <= 0 {
+	if t.rest.left <= 0 {
 		return api.TraceLine{Ended: "count"}, nil
 	}
-	node, from := t.Node, t.client.rotationAt(t.lines.address)
+	node, from := t.Node, t.rest.client.rotationAt(t.lines.address)
 	from.next++
-	if pause(t.ctx) {
-		if wait := time.Until(t.until); wait > 0 && t.open(from, wait) == nil {
+	if pause(t.rest.ctx) {
+		if wait := time.Until(t.rest.until); wait > 0 && t.open(from, wait) == nil {
 			return api.TraceLine{Gap: fmt.Sprintf("the connection to node %s was lost: %v; resumed on node %s", node, lost, t.Node)}, nil
 		}
 	}
@@ -159,6 +164,6 @@ func (c *Client) IncomingLinks(ctx context.Context, topic string) ([]api.Incomin
 
 // Close stops the trace.
 func (t *Trace) Close() {
-	t.end()
+	t.rest.end()
 	t.lines.close()
 }
