@@ -41,6 +41,8 @@ type Policy struct {
 	MaxAge time.Duration `codec:"a,omitempty"`
 	// Retry, unless 0, is how long an event that a durable subscriber fails on is repeated before it is set aside.
 	Retry time.Duration `codec:"r,omitempty"`
+	// Receipts makes floe answer each NATS request to the topic itself, once the event is on disk.
+	Receipts bool `codec:"c,omitempty"`
 }
 
 // String returns the pattern, if any, and the flags of floe policy set.
@@ -89,8 +91,8 @@ func (p Policy) Check() error {
 	return &Refusal{Kind: ErrPolicy, Name: fmt.Sprintf("%.100s", p.Pattern), Detail: problem}
 }
 
-// PolicyOf combines the policies that match a topic, which need not exist. It is durable if any is, and has the longest
-// Keep and Retry and the shortest MaxAge. The result has no pattern, and is zero if no policy matches.
+// PolicyOf combines the policies that match a topic, which need not exist. It is durable, or has receipts, if any does.
+// It has the longest Keep and Retry and the shortest MaxAge. The result has no pattern, and is zero if no policy matches.
 func (v *View) PolicyOf(topic string) (all Policy) {
 	if len(v.Policies) == 0 {
 		return all
@@ -127,6 +129,7 @@ func (p *Policy) addMatching(policies []Policy, name []byte) {
 			continue
 		}
 		p.Durable = p.Durable || other.Durable
+		p.Receipts = p.Receipts || other.Receipts
 		p.Keep = max(p.Keep, other.Keep)
 		p.Retry = max(p.Retry, other.Retry)
 		if other.MaxAge > 0 && (p.MaxAge == 0 || other.MaxAge < p.MaxAge) {

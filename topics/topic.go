@@ -77,8 +77,12 @@ type Subscription struct {
 	// TakenOver is the index of the last change by which a restarted subscriber took the subscription over, or 0. It is not
 	// part of the digest.
 	TakenOver uint64 `codec:"t,omitempty"`
-	// Group is the name of a durable queue group, or "" for an Ice subscriber. A group has only [GroupIdentity] and a serial.
+	// Group is the name of a durable queue group, or "" for an Ice subscriber. A group has only [GroupIdentity], a serial
+	// and a prefetch.
 	Group string `codec:"g,omitempty"`
+	// Prefetch, unless 0, is how many unanswered events each node may have at a group's workers, for each worker. A change
+	// keeps the serial.
+	Prefetch int `codec:"f,omitempty"`
 }
 
 // Setting returns the value of a QoS key, or "" if it is absent.
