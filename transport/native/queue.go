@@ -41,6 +41,7 @@ type queue struct {
 	totalMissed  *atomic.Uint64
 	totalRemoved *atomic.Uint64           // counts what a departed reader left behind; may equal totalMissed
 	identity     atomic.Pointer[identity] // nil until the client is known
+	unlimited    atomic.Bool              // see endLimits; changed under mu
 
 	mu       sync.Mutex
 	events   *delivery.Queue
@@ -148,11 +149,27 @@ func (q *queue) countDrops() {
 	}
 }
 
+// setLimits does nothing after endLimits.
 func (q *queue) setLimits(l delivery.Limits) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.unlimited.Load() {
+		return
+	}
 	q.events.SetLimits(l)
 	q.countDrops()
+}
+
+// endLimits permanently leaves the queue to the budget alone.
+func (q *queue) endLimits() {
+	if q.unlimited.Load() {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.events.SetLimits(delivery.Limits{})
+	q.countDrops()
+	q.unlimited.Store(true)
 }
 
 // stop makes the queue ignore new events. It returns the number of events that the reader will have taken or missed

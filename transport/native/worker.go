@@ -230,6 +230,7 @@ func (r *router) giveWorker(m *Msg, bundle *delivery.Event) error {
 	var refused []*subscription
 	for s := leastBusy(r.matches, r.group, nil); s != nil; s = leastBusy(r.matches, r.group, refused) {
 		if s.client.addJob(job{t, r.origin, s.worker(), now}) {
+			s.client.queue.endLimits() // the group's window limits its events, and its sender would not learn of a drop
 			if s.client.put(s, r, []Msg{*m}, bundle, now) > 0 {
 				return nil
 			}
