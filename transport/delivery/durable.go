@@ -25,20 +25,27 @@ var (
 	ErrNotSynced = errors.New("the event of a durable topic could not be synced, and may be lost")
 )
 
-var errNoTopic = errors.New("this node no longer has the topic")
+var (
+	errNoTopic    = errors.New("this node no longer has the topic")
+	errNoReceiver = fmt.Errorf("%w: it would reach no durable receiver", ErrNotAccepted)
+)
 
 // keyID is the context entry that identifies an event of a durable topic.
 const keyID = "floe.id"
 
 // durableLogs describes the logs with durable receivers that an event reaches.
-type durableLogs struct{ count, maxTail int }
+type durableLogs struct {
+	count, maxTail int
+	// lasting is false if the receivers are durable only until they have delivered the events of a policy that has ended.
+	lasting bool
+}
 
 // durableLogsOf needs the hub's lock. The receivers share one log.
 func durableLogsOf(receivers []*Receiver) durableLogs {
 	d := durableLogs{maxTail: math.MaxInt}
 	for _, r := range receivers {
 		if r.Durable() {
-			d = durableLogs{1, min(d.maxTail, r.maxTail)}
+			d = durableLogs{count: 1, maxTail: min(d.maxTail, r.maxTail), lasting: d.lasting || r.durableUntil == 0}
 		}
 	}
 	return d
@@ -47,7 +54,8 @@ func durableLogsOf(receivers []*Receiver) durableLogs {
 // noteDurable completes a new fan-out. The hub's lock must be held.
 func (t *Topic) noteDurable(f *fanout, v *fsm.View) {
 	f.policies, f.ownLogs = policiesOf(v), durableLogsOf(f.own)
-	f.stamps = v.PolicyOf(t.name).Durable
+	policy := v.PolicyOf(t.name)
+	f.stamps, f.receipts = policy.Durable, policy.Receipts
 	f.durable = f.stamps || f.ownLogs.count > 0
 	for i := range f.hops {
 		f.hops[i].logs = durableLogsOf(f.hops[i].receivers)
@@ -63,7 +71,9 @@ func (f *fanout) logsReached(came Came, cost int32) durableLogs {
 	d := f.ownLogs
 	for i := range f.hops {
 		if hop := &f.hops[i]; came == Published && topics.Passes(hop.cost, cost) {
-			d = durableLogs{d.count + hop.logs.count, min(d.maxTail, hop.logs.maxTail)}
+			d.count += hop.logs.count
+			d.maxTail = min(d.maxTail, hop.logs.maxTail)
+			d.lasting = d.lasting || hop.logs.lasting
 		}
 	}
 	return d

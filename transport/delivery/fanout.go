@@ -26,6 +26,7 @@ type fanout struct {
 	ownLogs  durableLogs
 	durable  bool // events have to pass Topic.admit
 	stamps   bool // the topic itself is durable
+	receipts bool // the topic's policy has Receipts
 	gone     bool // the topic or the hub has ended
 }
 

@@ -47,6 +47,20 @@ func (t *Topic) Publish(ev *Event, b *Burst) { t.PublishVia(ev, b, t.hub.sink) }
 // PublishVia is like Publish, but uses the given sink instead of the hub's.
 func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) { t.publish(t.current(), ev, b, sink) }
 
+// HasReceipts reports whether the topic's policy has floe answer requests itself.
+func (t *Topic) HasReceipts() bool { return t.current().receipts }
+
+// StoreVia is like PublishVia, but also refuses an event that would reach no durable receiver.
+func (t *Topic) StoreVia(ev *Event, b *Burst, sink Sink) {
+	f := t.current()
+	t.hub.applyCostRule(ev)
+	if !f.logsReached(Published, ev.Cost).lasting {
+		b.note(receipt{refusal: errNoReceiver})
+		return
+	}
+	t.publish(f, ev, b, sink)
+}
+
 func (t *Topic) publish(f *fanout, ev *Event, b *Burst, sink Sink) {
 	t.hub.applyCostRule(ev)
 	if f.durable {

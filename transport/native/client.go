@@ -15,8 +15,9 @@ type Writer interface {
 }
 
 // Client is a connection that publishes and subscribes by subject. All its subscriptions share one queue. Only the
-// connection's reader may call CheckPublish, Expect, Publish, Answer, Commit, Flush, Subscribe, Unsubscribe, Settle and
-// WhenSettled, and only one goroutine at a time may call Take. The other methods are safe for concurrent use.
+// connection's reader may call CheckPublish, Expect, Publish, HasReceipts, Store, Answer, Commit, Flush, Subscribe,
+// Unsubscribe, Settle and WhenSettled, and only one goroutine at a time may call Take. The other methods are safe for
+// concurrent use.
 type Client struct {
 	// NoEcho prevents the client from receiving its own messages.
 	NoEcho bool

@@ -55,6 +55,33 @@ func (p *publisher) Publish(name []byte, m *Msg) bool {
 	return !request || p.router.reached
 }
 
+// HasReceipts reports whether a subject names a topic whose policy has receipts.
+func (p *publisher) HasReceipts(name []byte) bool {
+	if !bytes.Equal(name, p.subject) {
+		p.lookUp(name)
+	}
+	return p.topic != nil && p.topic.HasReceipts()
+}
+
+// Store publishes a request without its reply subject, for the caller to answer after [delivery.Burst.Confirm]. It returns
+// false if no subscriber gets the message, because it was refused or would reach no durable receiver.
+func (p *publisher) Store(name []byte, m *Msg) bool {
+	p.router.from.queue.endLimits() // the publisher must get each receipt and refusal
+	if !bytes.Equal(name, p.subject) {
+		p.lookUp(name)
+	}
+	if !p.asEvents || !p.Fits(name, m) {
+		return false
+	}
+	p.current = Msg{Data: m.Data, Header: m.Header}
+	ev := p.converter.event(&p.current)
+	p.topic.StoreVia(ev, p.router.burst, (*messageSink)(p))
+	p.current = Msg{}
+	ev.Release()
+	provisional, _ := p.router.burst.Accepted(true) // the hub reports a refusal in the status
+	return provisional
+}
+
 // Burst returns the burst of the client's messages, which has their outcome on durable topics.
 func (p *publisher) Burst() *delivery.Burst { return p.router.burst }
 
@@ -113,12 +140,15 @@ func (p *publisher) Commit() {
 	p.subject, p.uncounted = p.subject[:0], 0
 }
 
-// Answer delivers a message to one matching subscription of the client itself.
+// Answer delivers a message to one matching subscription of the client itself. It prefers an inbox to a pattern such as ">".
 func (p *publisher) Answer(name []byte, m Msg) {
 	p.Commit()
 	r := &p.router
 	r.address(name, 0)
 	r.matches = expandGroups(r.native.subjects.Match(r.matches[:0], name))
+	if len(r.matches) > 1 {
+		moveFirst(r.matches, (*subscription).awaitsReplies)
+	}
 	msgs := []Msg{m}
 	bundle := r.bundle(msgs)
 	for _, s := range r.matches {

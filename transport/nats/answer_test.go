@@ -1,12 +1,14 @@
 package nats
 
 import (
+	"io"
 	"strings"
 	"testing"
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/topics/access"
+	"floe/transport/delivery"
 )
 
 func TestAnswerToAGroupsEventNeedsNoPermissionAndReachesNoClient(t *testing.T) {
@@ -22,5 +24,97 @@ func TestAnswerToAGroupsEventNeedsNoPermissionAndReachesNoClient(t *testing.T) {
 		worker.talk("SUB _INBOX.w.* 1|PUB "+reply+" _INBOX.w.1 4|+ACK|", "MSG _INBOX.w.1 1 0||") // AckSync
 		worker.talk("PUB $FLOE.ACK.x 0||", roleViolation("$FLOE.ACK.x"))
 		observer.talk("PUB $FLOE.ACK.x 0||PING|", "MSG $FLOE.ACK.x 1 0||PONG|")
+	})
+}
+
+// startPipeline returns a node with the durable topics "in" and "out", and a worker that has received an event of "in". ack
+// is its acknowledgement.
+func startPipeline(t *testing.T) (n *durableNode, worker *client, ack string) {
+	n = startDurable(t, 1<<20)
+	n.declare(fsm.Policy{Pattern: "in", Durable: true})
+	n.declare(fsm.Policy{Pattern: "out", Durable: true})
+	n.connect("").talk("PUB in 5|input|PING|", "PONG|")
+	worker = n.connect("")
+	worker.talk("SUB in w 1|", "")
+	reply, _, _ := worker.message()
+	return n, worker, "PUB " + reply + " 4|+ACK|"
+}
+
+func (n *durableNode) expectRepeatOfInput() {
+	n.t.Helper()
+	next := n.connect("")
+	next.talk("SUB in w 1|", "")
+	if _, payload, _ := next.message(); string(payload) != "input" {
+		n.t.Errorf("the next worker got %q, want the input", payload)
+	}
+}
+
+func TestAnswerAppliesOnceTheWorkersResultIsSynced(t *testing.T) {
+	for name, closes := range map[string]bool{"the connection stays": false, "the connection ends at once": true} {
+		t.Run(name, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
+				n, worker, ack := startPipeline(t)
+				worker.talk("PUB out 1|x|"+ack, "")
+				if closes {
+					worker.Close()
+				}
+				_, inputs := n.counts("in")
+				results, _ := n.counts("out")
+				if inputs != 1 || results != 1 {
+					t.Errorf("%d inputs are acknowledged and %d results stored, want 1 and 1", inputs, results)
+				}
+			})
+		})
+	}
+}
+
+func TestResponseToAnAnswerPrecedesALaterPong(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, worker, ack := startPipeline(t)
+		ackSync := strings.Replace(ack, " 4|", " r 4|", 1)
+		worker.talk("SUB r 2|PUB out 1|x|"+ackSync+"PING|", "MSG r 2 0||PONG|")
+	})
+}
+
+func TestInputIsRepeatedIfTheWorkersResultIsNotSynced(t *testing.T) {
+	for name, sameRead := range map[string]bool{"in one read": true, "in two reads": false} {
+		t.Run(name, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
+				n, worker, ack := startPipeline(t)
+				repair := n.breakSpool()
+				text := "PUB out 1|x|"
+				if !sameRead {
+					worker.talk(text, "")
+					worker.expectSilence()
+					text = ""
+				}
+				worker.talk("SUB r 2|"+text+strings.Replace(ack, " 4|", " r 4|", 1), "-ERR '"+refusalPrefix+delivery.ErrNotSynced.Error())
+				if rest, _ := io.ReadAll(worker.r); strings.Contains(string(rest), "MSG") {
+					t.Errorf("the error is followed by %q", rest)
+				}
+				repair()
+				n.expectRepeatOfInput()
+			})
+		})
+	}
+}
+
+func TestInputIsRepeatedIfTheWorkersResultIsRefused(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n, worker, ack := startPipeline(t)
+		worker.talk(publishOfSize("out", 1<<20)+ack, "-ERR '"+refusalPrefix+delivery.ErrNotAccepted.Error())
+		n.connect("").talk(ack+"PING|", "PONG|") // the worker has reconnected, and its old connection lingers
+		n.expectRepeatOfInput()
+	})
+}
+
+func TestAnswerAfterAResultIsDiscardedOnARemovedNode(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n, worker, ack := startPipeline(t)
+		n.removed.Store(true)
+		worker.talk("PUB out 1|x|"+ack, "$")
+		if _, acknowledged := n.counts("in"); acknowledged != 0 {
+			t.Error("the input is acknowledged")
+		}
 	})
 }

@@ -5,12 +5,18 @@ import (
 	"strings"
 )
 
-// confirmation is the state by which a PONG acknowledges the earlier messages of durable topics. NATS cannot refuse one
-// message and go on, as the next PONG would acknowledge it. A failure therefore closes the connection.
+// confirmation holds what waits for the sync of a connection's messages on durable topics. The messages of one read share
+// that sync. The lists point into the read buffer, so each read ends with confirm.
+//
+// A PONG acknowledges all earlier messages, and so cannot skip one that was refused. A refusal therefore closes the
+// connection, unless the message asked for a receipt. A failed sync always does, because its outcome is unknown.
 type confirmation struct {
 	usedDurable bool // the client has published on a durable topic
 	unconfirmed bool // and has done so since the last sync
 	pongsDue    int
+	// answersDue wait because a worker publishes its result before it acknowledges its input.
+	answersDue  []workerAnswer
+	receiptsDue []receipt
 }
 
 // checkAccepted follows each publish.
@@ -24,31 +30,43 @@ func (c *conn) checkAccepted() error {
 
 // answerPing postpones the PONG to the end of a run of publishes and pings, so that they share a sync.
 func (c *conn) answerPing() error {
-	if c.pongsDue++; c.unconfirmed && !c.options.Verbose {
+	c.pongsDue++
+	if c.unconfirmed && !c.options.Verbose {
 		return nil
 	}
-	return c.sendPongs()
+	return c.confirm()
 }
 
-func (c *conn) sendPongs() error {
-	due := c.pongsDue
-	if c.pongsDue = 0; due == 0 {
+// confirm waits for the sync, if anything depends on it, and then releases what has waited. After an error it discards that.
+func (c *conn) confirm() error {
+	if c.pongsDue == 0 && len(c.answersDue) == 0 && len(c.receiptsDue) == 0 {
 		return nil
 	}
-	if c.unconfirmed {
-		c.unconfirmed = false
-		c.client.Commit()
-		if err := c.client.Burst().Confirm(context.Background()); err != nil { // a hung disk times out
-			return asStorageError(err)
-		}
+	pongs, answers, receipts := c.pongsDue, c.answersDue, c.receiptsDue
+	c.pongsDue, c.answersDue, c.receiptsDue = 0, nil, nil
+	if err := c.awaitSync(); err != nil {
+		return err
 	}
 	if c.usedDurable && !c.server.keepsClients() {
 		return nil // the node may lack receivers, and is about to close the connection
 	}
-	for range due {
+	c.sendReceipts(receipts)
+	for _, a := range answers {
+		c.applyAnswer(a)
+	}
+	for range pongs {
 		c.pong()
 	}
 	return nil
+}
+
+func (c *conn) awaitSync() error {
+	if !c.unconfirmed {
+		return nil
+	}
+	c.unconfirmed = false
+	c.client.Commit()
+	return asStorageError(c.client.Burst().Confirm(context.Background())) // a hung disk times out
 }
 
 // storageError reports that the node could not store a message. The client is not at fault.

@@ -127,7 +127,7 @@ func (c *conn) read() {
 		c.refreshGrant()
 		var violation error
 		b, violation = c.process(b)
-		if err := c.sendPongs(); err != nil {
+		if err := c.confirm(); err != nil {
 			violation = err
 		}
 		c.flush()
@@ -137,6 +137,7 @@ func (c *conn) read() {
 		} else if failure, ok := violation.(storageError); ok {
 			c.server.gate.Warn("cannot store a message of a durable topic, connection closed",
 				"peer", c.tcp.RemoteAddr(), "error", failure)
+			c.client.EndAnswers() // before the worker reconnects, and acknowledges an event whose result is lost
 			c.fail(refusalPrefix + failure.protocolError)
 		} else if violation != nil { // this node is at fault; any -ERR could make the client give up on the others too
 			c.failed.Store(true)

@@ -48,7 +48,7 @@ func (c *conn) execute(op *operation) error {
 		}
 	}
 	if c.pongsDue > 0 && op.verb != verbPub && op.verb != verbHPub && op.verb != verbPing {
-		if err := c.sendPongs(); err != nil {
+		if err := c.confirm(); err != nil {
 			return err
 		}
 	}
@@ -149,18 +149,6 @@ func isJetStreamRequest(subject, reply []byte) bool {
 	return len(reply) > 0 && bytes.HasPrefix(subject, []byte("$JS.API."))
 }
 
-// answer takes a worker's answer to an event of a durable queue group. That needs no role and no grant.
-func (c *conn) answer(op *operation) {
-	c.client.Acknowledge(op.subject, op.msg.Data[op.msg.Header:])
-	c.acknowledge()
-	if len(op.msg.Reply) == 0 {
-		return
-	}
-	if reply, ok := c.checkReply(op.msg.Reply); ok { // as for AckSync
-		c.client.Answer(reply, native.Msg{})
-	}
-}
-
 func (c *conn) publish(op *operation) error {
 	if native.IsAnswer(op.subject) {
 		c.answer(op)
@@ -174,6 +162,11 @@ func (c *conn) publish(op *operation) error {
 		return errLine
 	}
 	msg := native.Msg{Reply: reply, Data: op.msg.Data, Header: op.msg.Header}
+	unserved := isJetStreamRequest(subject, reply)
+	if len(reply) > 0 && !unserved && c.client.HasReceipts(subject) {
+		c.publishForReceipt(subject, &msg)
+		return nil
+	}
 	if !c.client.Fits(subject, &msg) {
 		return errPayload
 	}
@@ -182,10 +175,17 @@ func (c *conn) publish(op *operation) error {
 	}
 	c.acknowledge()
 	c.accepted++
-	unserved := isJetStreamRequest(subject, reply)
-	if (unserved || !c.client.Publish(subject, &msg)) && c.options.NoResponders {
-		header := []byte("NATS/1.0 503\r\nNats-Subject: " + string(subject) + "\r\n\r\n")
-		c.client.Answer(reply, native.Msg{Data: header, Header: len(header)})
+	if unserved || !c.client.Publish(subject, &msg) {
+		c.sendNoResponders(subject, reply)
 	}
 	return c.checkAccepted()
+}
+
+// sendNoResponders tells a client that understands it that no subscriber has received its request.
+func (c *conn) sendNoResponders(subject, reply []byte) {
+	if !c.options.NoResponders {
+		return
+	}
+	header := []byte("NATS/1.0 503\r\nNats-Subject: " + string(subject) + "\r\n\r\n")
+	c.client.Answer(reply, native.Msg{Data: header, Header: len(header)})
 }

@@ -1,0 +1,30 @@
+package nats
+
+import "floe/transport/native"
+
+// workerAnswer is a worker's answer to an event of a durable queue group.
+type workerAnswer struct {
+	subject, payload []byte
+	reply            []byte // empty unless the worker waits for a response, as with AckSync
+}
+
+// answer takes a worker's answer. That needs no role and no grant.
+func (c *conn) answer(op *operation) {
+	a := workerAnswer{subject: op.subject, payload: op.msg.Data[op.msg.Header:]}
+	c.acknowledge()
+	if len(op.msg.Reply) > 0 {
+		a.reply, _ = c.checkReply(op.msg.Reply) // a denied reply subject does not cancel the answer
+	}
+	if c.usedDurable {
+		c.answersDue = append(c.answersDue, a)
+		return
+	}
+	c.applyAnswer(a)
+}
+
+func (c *conn) applyAnswer(a workerAnswer) {
+	c.client.Acknowledge(a.subject, a.payload)
+	if len(a.reply) > 0 {
+		c.client.Answer(a.reply, native.Msg{})
+	}
+}
