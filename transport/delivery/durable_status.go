@@ -18,21 +18,23 @@ import (
 type ailment struct {
 	*Receiver
 	condition
-	cause error
-	gone  bool // its host has refused the connection, or its process lacks the object
+	cause   error
+	gone    bool // its host has refused the connection, or its process lacks the object
+	blocked bool // it is a queue group whose later events wait behind its repeats
 }
 
 func (r *Receiver) ailment() ailment {
+	group := r.groupReport()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a := ailment{Receiver: r, condition: withheld}
-	if !r.hub.withholds(r.serial) {
+	switch {
+	case r.group != "":
+		a.condition, a.cause, a.blocked = group.condition(r.failures.failing()), group.Cause, group.Full
+	case !r.hub.withholds(r.serial):
 		a.condition, a.cause = r.failures.condition(time.Now(), int(r.queue.Counts().Queued), r.queue.inFlight)
 	}
 	last := r.failures.last.failure
-	if r.group != "" && a.condition == absent {
-		a.cause = last.Err
-	}
 	a.gone = last.Class == Hard || errors.Is(last.Err, syscall.ECONNREFUSED)
 	return a
 }
@@ -53,13 +55,10 @@ func (h *Hub) ailments() (all []ailment) {
 }
 
 func (a ailment) String() string {
-	who := fmt.Sprintf("durable subscriber %q of topic %q", a.label(), a.name)
 	if a.group != "" {
-		who = fmt.Sprintf("queue group %q of topic %q", a.group, a.name)
-		if text := a.describeWorkers(); text != "" {
-			return who + " " + text
-		}
+		return a.describeGroup()
 	}
+	who := fmt.Sprintf("durable subscriber %q of topic %q", a.label(), a.name)
 	keep := fsm.Policy{Keep: time.Duration(a.keep.Load())}
 	switch a.condition {
 	case absent:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"floe/fsm"
 	"floe/transport/internal/failed"
 )
 
@@ -16,22 +17,106 @@ var (
 	ErrNoAck = errors.New("no acknowledgement within --send-timeout; does the worker call Ack?")
 )
 
-// describeWorkers returns what a queue group suffers from, or "" if it keeps failing on an event.
-func (a ailment) describeWorkers() string {
-	switch {
-	case a.condition == repeating || a.condition == stuck:
-		return ""
-	case a.condition == silent || errors.Is(a.cause, ErrNoAck):
-		return "has workers that do not acknowledge its events; check that they call Ack, and InProgress during long work"
-	case errors.Is(a.cause, ErrNoWorker):
-		return "has no worker; its events wait until one connects, or until you remove it with floe group remove"
-	}
-	return fmt.Sprintf("repeats an event: %q", fmt.Sprint(a.cause))
+// GroupReport is what the sender of a durable queue group knows about the events that it has taken. It repeats them by
+// itself, and they stay in flight meanwhile.
+type GroupReport struct {
+	// Waiting counts the events that wait for another attempt.
+	Waiting int
+	// Full is set if there are so many repeats that later events wait.
+	Full bool
+	// Unanswered is how long the workers have owed an answer without giving any.
+	Unanswered time.Duration
+
+	// The rest describes the event that has failed for longest. Failures is 0 if none is failing.
+	Failures int
+	Cause    error
+	// FirstFailure and LastFailure are how long ago those were.
+	FirstFailure, LastFailure time.Duration
 }
 
-// SetAside moves an event in flight to the file of failed events, because its subscriber has refused it permanently. It
-// waits for the disk. If the event cannot be written, it is rejected instead.
+// ReportGroup sets the source of a queue group's reports, which may call the receiver. Only an [Opener] may call it.
+func (r *Receiver) ReportGroup(report func() GroupReport) { r.reportGroup = report }
+
+// groupReport returns the zero value for other receivers. r.mu must not be held.
+func (r *Receiver) groupReport() GroupReport {
+	if r.reportGroup == nil {
+		return GroupReport{}
+	}
+	return r.reportGroup()
+}
+
+// condition describes a queue group for the status. noWorker is set during its only kind of outage.
+func (g GroupReport) condition(noWorker bool) condition {
+	failing := g.FirstFailure - g.LastFailure // a long delay that a worker has named is no failure
+	if g.Full {
+		failing = g.FirstFailure
+	}
+	switch {
+	case noWorker && (g.Failures < 2 || g.LastFailure > heldUpAfter): // otherwise the event may keep crashing the only one
+		return absent
+	case failing >= heldUpAfter:
+		return stuck
+	case g.Failures > 1, g.Failures > 0 && g.Full:
+		return repeating
+	case g.Unanswered > heldUpAfter:
+		return silent
+	}
+	return healthy
+}
+
+// describeGroup returns what a queue group suffers from.
+func (a ailment) describeGroup() string {
+	who := fmt.Sprintf("queue group %q of topic %q", a.group, a.name)
+	switch a.condition {
+	case silent:
+		return who + " has workers that do not acknowledge its events; check that they call Ack, and InProgress during long work"
+	case absent:
+		return who + " has no worker; its events wait until one connects, or until you remove it with floe group remove"
+	}
+	what := "an event"
+	if a.blocked {
+		what = "so many events that later ones wait"
+	}
+	next := fmt.Sprintf("such an event is set aside after %s, unless nearly all fail", fsm.Policy{Retry: a.Retry()})
+	if a.Retry() == 0 {
+		next = "a policy with --retry sets such an event aside" + retryAdvice(a.hub.group.View(), a.name)
+	}
+	return fmt.Sprintf("%s keeps failing on %s: %q; %s", who, what, fmt.Sprint(a.cause), next)
+}
+
+// MayRepeat reports whether a queue group's sender, which has a worker, may send events again that are in flight. If not,
+// [Sender.Ready] is called once it may.
+func (r *Receiver) MayRepeat() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.sending() {
+		r.foundWorker()
+		return true
+	}
+	if r.failures.active() { // otherwise the end of the backoff does this
+		r.notified = false
+	}
+	return false
+}
+
+// foundWorker ends a queue group's outage, because the worker may need long for its first answer. r.mu must be held.
+func (r *Receiver) foundWorker() {
+	if r.failures.state == retrying && errors.Is(r.failures.last.failure.Err, ErrNoWorker) {
+		r.reached()
+	}
+}
+
+// SetAside is like [Receiver.TrySetAside], but rejects an event that cannot be written.
 func (r *Receiver) SetAside(ev *Event, cause error) {
+	err := r.TrySetAside(ev, cause)
+	if err != nil {
+		r.Reject(Failure{Unreachable, err}, ev)
+	}
+}
+
+// TrySetAside moves an event in flight to the file of failed events. It waits for the disk. After an error, the event is
+// still in flight.
+func (r *Receiver) TrySetAside(ev *Event, cause error) error {
 	r.mu.Lock()
 	i := -1
 	if r.failures.state != closed {
@@ -39,17 +124,16 @@ func (r *Receiver) SetAside(ev *Event, cause error) {
 	}
 	if i < 0 {
 		r.mu.Unlock()
-		return
+		return nil
 	}
 	ev.Keep() // the receiver may close during the write
 	at := time.Unix(0, r.queue.sent.entries()[i].At+r.queue.store.Correction())
 	r.mu.Unlock()
 	path, err := r.writeFailed(failed.Kind{}, ev, at)
 	if err != nil {
-		r.Reject(Failure{Unreachable, fmt.Errorf("the event cannot be set aside (%v): %w", err, cause)}, ev)
-		return
+		return fmt.Errorf("the event cannot be set aside (%v): %w", err, cause)
 	}
-	r.log.Error("an event that a subscriber has refused is set aside", "topic", r.name, "receiver", r.label(), "error", cause, "file", path)
+	r.log.Error("an event that a queue group has failed on is set aside", "topic", r.name, "receiver", r.label(), "error", cause, "file", path)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.failures.state != closed {
@@ -58,6 +142,7 @@ func (r *Receiver) SetAside(ev *Event, cause error) {
 		r.reached()
 		r.settle()
 	}
+	return nil
 }
 
 // RetryNow ends the receiver's backoff, if it is in one.

@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"errors"
 	"sync"
 	"time"
 
@@ -29,6 +28,8 @@ type Receiver struct {
 	sender Sender
 	acks   acks
 	window int // see Windowed
+
+	reportGroup func() GroupReport // see ReportGroup
 
 	cluster    string          // id of the cluster whose topic this is
 	index      uint64          // of the view in which it was opened
@@ -112,9 +113,7 @@ func (r *Receiver) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	if r.queue.durable && r.queue.inFlight == 0 {
 		r.failures.expectReply(time.Now())
 	}
-	if r.failures.state == retrying && errors.Is(r.failures.last.failure.Err, ErrNoWorker) {
-		r.reached() // a group's sender takes events only for a worker, which may need long for the first
-	}
+	r.foundWorker() // a group's sender takes events only for a worker
 	return r.queue.Take(dst, r.failures.room(maxEvents, r.queue.inFlight), maxBytes)
 }
 
@@ -185,11 +184,15 @@ func (r *Receiver) close(reason Reason) Counts {
 	return counts
 }
 
-// unsent returns the number of waiting and in-flight events, and whether the receiver is currently sending.
+// unsent returns the number of waiting and in-flight events, and whether the receiver is currently sending. A queue group
+// is not if its events only wait for their repeats, or behind them.
 func (r *Receiver) unsent() (n int, sending bool) {
+	group := r.groupReport()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return int(r.queue.Counts().Queued), r.sending()
+	n = int(r.queue.Counts().Queued)
+	onlyRepeats := group.Full || group.Waiting > 0 && group.Waiting >= n
+	return n, r.sending() && !onlyRepeats
 }
 
 // label formats the receiver's identity as Ice tools do.

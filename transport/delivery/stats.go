@@ -107,6 +107,7 @@ func (t *Topic) stats(now int64) TopicStats {
 }
 
 func (r *Receiver) stats(now int64) ReceiverStats {
+	group := r.groupReport()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := ReceiverStats{
@@ -124,6 +125,11 @@ func (r *Receiver) stats(now int64) ReceiverStats {
 	}
 	if r.failures.last.failure.Err != nil {
 		s.LastError = r.failures.last.failure.Err.Error()
+	}
+	if group.Failures > 0 && r.failures.state == working {
+		s.State = "retrying"
+		s.LastError = group.Cause.Error()
+		s.LastFailure = time.Now().Add(-group.LastFailure)
 	}
 	return s
 }

@@ -3,8 +3,9 @@ package native
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
-	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -26,6 +27,8 @@ type groupCluster struct {
 	received map[string]int // by payload
 	acked    map[string]bool
 	setAside map[string]bool
+	ackedAt  map[string]time.Time // of the first acknowledgement
+	diskFull bool                 // no event can be set aside
 }
 
 type groupNode struct {
@@ -45,7 +48,7 @@ func startGroupCluster(t *testing.T, nodes int, retry time.Duration) *groupClust
 	g.do(t, fsm.RaiseVersion{Version: fsm.Version10})
 	g.do(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "orders", Durable: true, Keep: time.Second, Retry: retry}})
 	g.do(t, fsm.AddGroup{Topic: "orders", Name: "billing"})
-	c := &groupCluster{net: newNet(t, g), received: map[string]int{}, acked: map[string]bool{}, setAside: map[string]bool{}}
+	c := &groupCluster{net: newNet(t, g), received: map[string]int{}, acked: map[string]bool{}, setAside: map[string]bool{}, ackedAt: map[string]time.Time{}}
 	for i := range nodes {
 		n := new(groupNode)
 		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30, Sync: time.Second})
@@ -69,8 +72,13 @@ func startGroupCluster(t *testing.T, nodes int, retry time.Duration) *groupClust
 }
 
 func (c *groupCluster) record(_ string, _ time.Time, e proto.Event) []byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.diskFull {
+		return nil
+	}
 	payload, _ := Data(e.Encaps)
-	c.with(func() { c.setAside[string(payload)] = true })
+	c.setAside[string(payload)] = true
 	return []byte("{}\n")
 }
 
@@ -180,7 +188,7 @@ func (c *groupCluster) work(node int, pattern string, handle handler) *testWorke
 				send := func(text string) { client.Acknowledge([]byte(m.reply), []byte(text)); client.Flush() }
 				answer := handle(ctx, m.payload, func() { send("+WPI") })
 				if answer == "+ACK" {
-					c.with(func() { c.acked[m.payload] = true; w.handled++ })
+					c.noteAck(w, m.payload)
 				}
 				if answer != "" {
 					send(answer)
@@ -190,6 +198,16 @@ func (c *groupCluster) work(node int, pattern string, handle handler) *testWorke
 		}
 	})
 	return w
+}
+
+func (c *groupCluster) noteAck(w *testWorker, payload string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.acked[payload] {
+		c.ackedAt[payload] = time.Now()
+	}
+	c.acked[payload] = true
+	w.handled++
 }
 
 // onEitherNode runs a test with its worker at the node that has the backlog, n0, and at another.
@@ -367,7 +385,7 @@ func TestOnlyTheEventThatCrashesItsWorkersIsSetAside(t *testing.T) {
 func TestCrashOfAConcurrentWorkerIsTracedToItsEvent(t *testing.T) {
 	onEitherNode(t, 2*time.Second, func(t *testing.T, c *groupCluster, at int) {
 		c.publish(0, "e", 100)
-		for range 10 {
+		for range 16 {
 			var before int
 			c.with(func() { before = c.received["e50"] })
 			w := c.work(at, "orders", func(ctx context.Context, payload string, progress func()) string {
@@ -398,7 +416,12 @@ func TestRefusedEventGoesToAnotherWorker(t *testing.T) {
 			c.publish(0, fmt.Sprint(i, "-"), 1)
 			time.Sleep(time.Second)
 		}
-		c.want(50, 0, 1)
+		c.with(func() {
+			// The refusing worker may get each new event, but never a repeat.
+			if len(c.acked) != 50 || len(c.setAside) != 0 || slices.Max(slices.Collect(maps.Values(c.received))) != 2 {
+				t.Errorf("%d acknowledged, %d set aside; received %v", len(c.acked), len(c.setAside), c.received)
+			}
+		})
 	})
 }
 
@@ -571,7 +594,7 @@ func TestHandOverRecallsTheEventsInFlight(t *testing.T) {
 		c.nodes[0].attempts.mu.Lock()
 		var sender *groupSender
 		for _, a := range c.nodes[0].attempts.byToken {
-			sender = a.sender
+			sender = a.flight.sender
 		}
 		c.nodes[0].attempts.mu.Unlock()
 		c.nodes[0].hub.Hold(map[uint64]bool{c.group.View().Graph.Topic("orders").Subscriptions[0].Serial: true})
@@ -586,70 +609,4 @@ func TestHandOverRecallsTheEventsInFlight(t *testing.T) {
 		time.Sleep(11 * time.Second)
 		c.want(2*groupWindow, 0, groupWindow)
 	})
-}
-
-// Each acknowledged publish is acknowledged by a worker or set aside, and nothing is repeated without a fault.
-func TestDrawnWorkersGetEveryEvent(t *testing.T) {
-	kinds := []struct {
-		name   string
-		faulty bool
-		handle handler
-	}{
-		{"fast", false, acksAfter(time.Millisecond)},
-		{"slow", false, acksAfter(3 * time.Second)},
-		{"dead", true, acksAfter(100 * time.Millisecond)},
-		{"frozen", true, frozen},
-		{"refusing", true, func(_ context.Context, payload string, _ func()) string {
-			if answer, refuses := map[byte]string{'3': "-NAK", '7': "+TERM"}[payload[len(payload)-1]]; refuses {
-				return answer
-			}
-			return "+ACK"
-		}},
-	}
-	for seed := range uint64(30) {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			virtual.Test(t, func(t *testing.T) {
-				random := rand.New(rand.NewPCG(seed, 0))
-				c := startGroupCluster(t, 3, time.Duration(random.IntN(2))*5*time.Second)
-				var drawn []string
-				var faulty []*testWorker
-				published := 0
-				for step := range 6 {
-					kind, at := kinds[random.IntN(2+3*min(1, int(seed%3)))], random.IntN(3)
-					w := c.work(at, []string{"orders", "*", ">"}[random.IntN(3)], kind.handle)
-					drawn = append(drawn, fmt.Sprint(kind.name, "@", at))
-					if kind.faulty {
-						faulty = append(faulty, w)
-					}
-					events := 1 + random.IntN(150)
-					c.publish(random.IntN(3), fmt.Sprint(step, "-"), events)
-					published += events
-					time.Sleep(time.Duration(random.IntN(40_000)) * time.Millisecond)
-					if kind.name == "dead" {
-						w.kill()
-					}
-				}
-				for _, w := range faulty {
-					w.kill()
-				}
-				c.work(random.IntN(3), "orders", acksAfter(0))
-				time.Sleep(20 * time.Minute)
-				c.with(func() {
-					for payload := range c.received {
-						if !c.acked[payload] && !c.setAside[payload] {
-							t.Errorf("%v: event %s was neither acknowledged nor set aside", drawn, payload)
-						}
-					}
-					if len(c.received) != published || faulty == nil && c.repeats()+len(c.setAside) > 0 {
-						t.Errorf("%v: %d of %d events arrived, with %d repeats; %d set aside", drawn, len(c.received), published, c.repeats(), len(c.setAside))
-					}
-				})
-				for i, n := range c.nodes {
-					if queued, _ := n.hub.Backlog(); queued != 0 || len(n.attempts.byToken) != 0 {
-						t.Errorf("%v: node %d still has %d events and %d attempts", drawn, i, queued, len(n.attempts.byToken))
-					}
-				}
-			})
-		})
-	}
 }

@@ -2,7 +2,7 @@ package native
 
 import "sync"
 
-// workerless holds the senders that have found no worker, so that a new one need not wait for the end of their backoff.
+// workerless holds the senders that a new member wakes: those that have found none, and those with a prefetch.
 // It is safe for concurrent use, and its lock comes after all others.
 type workerless struct {
 	mu      sync.Mutex
@@ -47,7 +47,7 @@ func (w *workerless) retryAll() {
 
 func (w *workerless) retryLocked(group string) {
 	for s := range w.byGroup[group] {
-		go s.receiver.RetryNow() // the caller may hold Native.mu
+		go s.noticeWorker() // the caller may hold Native.mu
 	}
 	delete(w.byGroup, group)
 }

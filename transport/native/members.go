@@ -36,8 +36,8 @@ func (n *Native) index(s *subscription) {
 	}
 	p := pattern{s.Pattern, s.group}
 	entry := n.groups[p]
+	defer n.workerless.retry(s.group)
 	if entry == nil {
-		defer n.workerless.retry(s.group)
 		entry = newSubscription(p)
 		entry.members, n.groups[p] = new(members), entry
 		defer n.subjects.Add(&entry.Entry)

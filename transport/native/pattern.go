@@ -141,14 +141,14 @@ func (n *Native) setPattern(o *outlet, p pattern, count int64) {
 		s.outlet, o.patterns[p] = o, s
 		s.weight.Store(count)
 		n.subjects.Add(&s.Entry)
-		if p.group != "" {
-			n.workerless.retry(p.group)
-		}
 	case count > 0:
 		s.weight.Store(count)
 	case s != nil:
 		delete(o.patterns, p)
 		n.subjects.Remove(&s.Entry)
+	}
+	if p.group != "" && count > 0 {
+		n.workerless.retry(p.group)
 	}
 }
 

@@ -31,13 +31,12 @@ func LiteralSubject(name string) bool { return subject.Literal(name) }
 // those of another node, or the local members of a queue group. Exactly one of client, outlet and members is set.
 type subscription struct {
 	subject.Entry[*subscription]
-	group    string
-	client   *Client
-	outlet   *outlet
-	members  *members
-	weight   atomic.Int64 // number of queue group members that it represents; at least 1
-	busy     atomic.Int32 // number of its jobs; see worker.go
-	refusing atomic.Bool  // its last answer was a Nak
+	group   string
+	client  *Client
+	outlet  *outlet
+	members *members
+	weight  atomic.Int64 // number of queue group members that it represents; at least 1
+	work    workload     // if it is a worker; see group_worker.go
 	// behind is set while the subscribers on the outlet's node are reported to be behind.
 	behind atomic.Pointer[remotePressure]
 

@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/hex"
+	"encoding/json"
+	"fmt"
 	"sync"
+	"time"
 
 	"floe/transport/delivery"
 )
@@ -16,7 +19,7 @@ const answerPrefix = "$FLOE.ACK."
 // These hop counts mark the bundles of durable queue groups, which are never forwarded. They need cluster version 10.
 const (
 	hopsEvent  = 0xff // each message is for one local member of the group
-	hopsAnswer = 0xfe // each message has a token as its reply subject, and a verdict as its data
+	hopsAnswer = 0xfe // each message has a token as its reply subject, and a verdict as its data; the subject is its detail
 )
 
 // token is 128 random bits in hexadecimal. It identifies one attempt to deliver an event.
@@ -28,6 +31,13 @@ func newToken() (t token) {
 	hex.Encode(t[:], random[:])
 	return t
 }
+
+// repeatMark replaces the first digit in the token of a repeat, so that the worker's node avoids workers that have failed.
+const repeatMark = 'r'
+
+func (t *token) markRepeat() { t[0] = repeatMark }
+
+func (t *token) isRepeat() bool { return t[0] == repeatMark }
 
 // originOf returns a node's id in the form that reply subjects carry.
 func originOf(node string) string { return hex.EncodeToString([]byte(node)) }
@@ -60,21 +70,64 @@ const (
 	verdictFailed     verdict = 'N'
 	verdictTerminated verdict = 'T'
 	verdictWorking    verdict = 'W' // the event's time starts again
-	verdictGone       verdict = 'G' // the worker has disconnected, or no member took the event
-	verdictReturned   verdict = 'R' // no answer can come, but the event is not the likely cause
+	verdictLost       verdict = 'R' // the worker has disconnected
+	// verdictUnsent means that no member took the event, if its detail is detailUnsent. Without that, it comes from a node of
+	// v0.10.0, and may mean verdictLost.
+	verdictUnsent verdict = 'G'
+)
+
+const (
+	detailUnsent = "unsent"
+	// maxDetail limits the text that follows -NAK or +TERM, in bytes.
+	maxDetail = 200
 )
 
 // verdictOf interprets a worker's answer. Libraries differ in what they send, so anything else acknowledges.
-func verdictOf(payload []byte) verdict {
-	switch {
-	case bytes.HasPrefix(payload, []byte("-NAK")):
-		return verdictFailed
-	case bytes.HasPrefix(payload, []byte("+TERM")):
-		return verdictTerminated
-	case bytes.HasPrefix(payload, []byte("+WPI")):
-		return verdictWorking
+func verdictOf(payload []byte) (v verdict, detail []byte) {
+	if rest, found := bytes.CutPrefix(payload, []byte("-NAK")); found {
+		return verdictFailed, trimDetail(rest)
 	}
-	return verdictDone
+	if rest, found := bytes.CutPrefix(payload, []byte("+TERM")); found {
+		return verdictTerminated, trimDetail(rest)
+	}
+	if bytes.HasPrefix(payload, []byte("+WPI")) {
+		return verdictWorking, nil
+	}
+	return verdictDone, nil
+}
+
+func trimDetail(text []byte) []byte {
+	text = bytes.TrimSpace(text)
+	return text[:min(len(text), maxDetail)]
+}
+
+// endingOf interprets a verdict other than verdictDone and verdictWorking.
+func endingOf(v verdict, detail []byte) ending {
+	switch {
+	case v == verdictFailed:
+		return ending{kind: naked, delay: nakDelay(detail)}
+	case v == verdictTerminated && len(detail) > 0:
+		return ending{kind: terminated, cause: fmt.Errorf("%w: %q", errTerminated, detail)}
+	case v == verdictTerminated:
+		return ending{kind: terminated, cause: errTerminated}
+	case v == verdictUnsent && string(detail) == detailUnsent:
+		return ending{kind: unsent}
+	}
+	return ending{kind: lost}
+}
+
+// nakDelay reads the forms that JetStream accepts: {"delay": NANOSECONDS}, or a duration such as 3s. It returns 0 for
+// anything else.
+func nakDelay(detail []byte) time.Duration {
+	if len(detail) == 0 {
+		return 0
+	}
+	var options struct{ Delay float64 }
+	if json.Unmarshal(detail, &options) == nil {
+		return time.Duration(min(max(options.Delay, 0), float64(maxNakDelay)))
+	}
+	delay, _ := time.ParseDuration(string(detail))
+	return min(max(delay, 0), maxNakDelay)
 }
 
 // attempts finds this node's attempts by token. It is safe for concurrent use, and its lock comes after all others.
@@ -106,39 +159,39 @@ func (all *attempts) remove(a *attempt) {
 
 // returnVia ends the attempts at other nodes that can get no answer any more. Native.mu must not be held.
 func (all *attempts) returnVia(broken func(*outlet) bool) {
-	var lost []*attempt
+	var cut []*attempt
 	all.mu.Lock()
 	for _, a := range all.byToken {
 		if a.via != nil && broken(a.via) {
-			lost = append(lost, a)
+			cut = append(cut, a)
 		}
 	}
 	all.mu.Unlock()
-	for _, a := range lost {
-		a.sender.conclude(a, verdictReturned, nil)
+	for _, a := range cut {
+		a.flight.cutOff(a)
 	}
 }
 
 // answer passes a verdict to the node that made the attempt. If there is no stream to that node, the attempt has ended
 // there. b may be nil.
-func (n *Native) answer(origin []byte, t token, v verdict, b *delivery.Burst) {
+func (n *Native) answer(origin []byte, t token, v verdict, detail []byte, b *delivery.Burst) {
 	if string(origin) == n.origin {
-		n.applyAnswer(t, v, b)
+		n.applyAnswer(t, v, detail, b)
 		return
 	}
 	o := n.wants.Load().byOrigin[string(origin)]
 	if o == nil {
 		return
 	}
-	bundle := envelope{hops: hopsAnswer}.bundle([]Msg{{Reply: t[:], Data: []byte{byte(v)}}})
+	bundle := envelope{subject: detail, hops: hopsAnswer}.bundle([]Msg{{Reply: t[:], Data: []byte{byte(v)}}})
 	o.put(item{0, bundle}, n.budget.Now(), b)
 	n.budget.Enforce(bundle)
 	bundle.Release()
 }
 
-func (n *Native) applyAnswer(t token, v verdict, b *delivery.Burst) {
+func (n *Native) applyAnswer(t token, v verdict, detail []byte, b *delivery.Burst) {
 	if a := n.attempts.find(t); a != nil {
-		a.sender.conclude(a, v, b)
+		a.flight.apply(a, v, detail, b)
 	}
 }
 
@@ -147,6 +200,6 @@ func (r *router) receiveAnswer(m *Msg) error {
 	if len(m.Reply) != len(token{}) || len(m.Data) != 1 {
 		return errFrame
 	}
-	r.native.applyAnswer(token(m.Reply), verdict(m.Data[0]), r.burst)
+	r.native.applyAnswer(token(m.Reply), verdict(m.Data[0]), trimDetail(r.subject), r.burst)
 	return nil
 }

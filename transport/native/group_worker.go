@@ -14,63 +14,71 @@ import (
 // A worker is a client's subscription in a durable queue group. This file has what its node does, and group_sender.go what
 // the node with the backlog does.
 
-// overdueFor is how many timeouts an unanswered event counts as a worker's load. Otherwise a frozen worker would look idle
-// after the first, and get the repeated event.
-const overdueFor = 5
+// maxJobBytes limits the unanswered events of a client, from all topics and nodes. nats.go drops what exceeds 64 MiB.
+const maxJobBytes = 32 << 20
 
 // job is an event that a worker has not answered.
 type job struct {
 	token  token
 	origin []byte
 	worker *subscription
+	size   int
 	since  int64 // when its time last started; see Budget.Now
-}
-
-func (j job) sameSource(other job) bool {
-	return j.worker == other.worker && bytes.Equal(j.origin, other.origin)
 }
 
 // jobs lists a client's jobs, oldest first. It is safe for concurrent use.
 type jobs struct {
 	mu        sync.Mutex
 	list      []job
+	bytes     int         // of those
 	answered  token       // of the last answer
 	restarted int64       // when the times of waiting jobs were last started again
-	timer     *time.Timer // forgets overdue jobs; nil if it is not running
+	timer     *time.Timer // ends the jobs that time out; nil if it is not running
 	ended     bool
 }
 
-// addJob reports false if the client can answer no more.
+// addJob reports false if the client can answer no more, or holds too much.
 func (c *Client) addJob(j job) bool {
 	c.jobs.mu.Lock()
 	defer c.jobs.mu.Unlock()
-	if c.jobs.ended {
+	if c.jobs.ended || len(c.jobs.list) > 0 && c.jobs.bytes+j.size > maxJobBytes {
 		return false
 	}
-	j.worker.busy.Add(1)
+	j.worker.work.busy.Add(1)
 	c.jobs.list = append(c.jobs.list, j)
+	c.jobs.bytes += j.size
 	if c.jobs.timer == nil {
-		c.jobs.timer = time.AfterFunc(c.native.config.AckTimeout, c.forgetOverdue)
+		c.jobs.timer = time.AfterFunc(c.native.config.AckTimeout, c.endLateJobs)
 	}
 	return true
 }
 
-func (c *Client) forgetOverdue() {
+// endLateJobs counts the jobs that have timed out as failures of their workers. Their senders notice that by themselves.
+func (c *Client) endLateJobs() {
 	c.jobs.mu.Lock()
 	defer c.jobs.mu.Unlock()
-	timeout := c.native.config.AckTimeout
-	limit := c.native.budget.Now() - int64(overdueFor*timeout)
+	timeout, now := c.native.config.AckTimeout, c.native.budget.Now()
+	next := timeout
 	c.jobs.list = slices.DeleteFunc(c.jobs.list, func(j job) bool {
-		if j.since <= limit {
-			j.worker.busy.Add(-1)
+		if left := timeout - time.Duration(now-j.since); left > 0 {
+			next = min(next, left)
+			return false
 		}
-		return j.since <= limit
+		c.jobs.release(j)
+		j.worker.work.noteFailure(now)
+		return true
 	})
 	if len(c.jobs.list) == 0 {
 		c.jobs.list, c.jobs.timer = nil, nil
 		return
 	}
-	c.jobs.timer.Reset(timeout)
+	c.jobs.timer.Reset(max(next, timeoutSlack))
+}
+
+// release undoes addJob, except that it leaves j.list to the caller. j.mu must be held.
+func (j *jobs) release(ended job) {
+	ended.worker.work.busy.Add(-1)
+	j.bytes -= ended.size
 }
 
 // find returns the index of a job, or -1. j.mu must be held.
@@ -85,7 +93,7 @@ func (j *jobs) find(t token) int {
 
 // remove takes constant time for the oldest job. j.mu must be held.
 func (j *jobs) remove(i int) {
-	j.list[i].worker.busy.Add(-1)
+	j.release(j.list[i])
 	copy(j.list[1:], j.list[:i])
 	j.list[0] = job{}
 	j.list = j.list[1:]
@@ -124,8 +132,13 @@ func (j *jobs) noteAnswer(t token, v verdict, now int64, interval time.Duration)
 	case i < 0:
 	case v == verdictWorking:
 		j.list[i].since = now
+	case v == verdictDone:
+		j.list[i].worker.work.noteAck()
+		j.remove(i)
+	case v == verdictFailed:
+		j.list[i].worker.work.noteFailure(now)
+		j.remove(i)
 	default:
-		j.list[i].worker.refusing.Store(v == verdictFailed)
 		j.remove(i)
 	}
 	return restarted
@@ -139,19 +152,17 @@ func (c *Client) Acknowledge(name, payload []byte) {
 		return
 	}
 	c.Commit() // what the worker has published for the event comes first
-	n, v := c.native, verdictOf(payload)
+	n := c.native
+	v, detail := verdictOf(payload)
 	restarted := c.jobs.noteAnswer(t, v, n.budget.Now(), min(time.Second, n.config.AckTimeout/10))
-	n.answer(origin, t, v, c.router.burst)
+	n.answer(origin, t, v, detail, c.router.burst)
 	for _, j := range restarted {
-		n.answer(j.origin, j.token, verdictWorking, c.router.burst)
+		n.answer(j.origin, j.token, verdictWorking, nil, c.router.burst)
 	}
 }
 
 // EndAnswers has the events of durable queue groups repeated that the client has not answered. Call it once its connection
 // has no more input, which may be after [Client.Close].
-//
-// Only the oldest event of each subscription from each node is blamed, because it may have crashed the worker. Failed events
-// are repeated one at a time, which would leave the other workers idle.
 func (c *Client) EndAnswers() {
 	c.jobs.mu.Lock()
 	list := c.jobs.list
@@ -160,17 +171,8 @@ func (c *Client) EndAnswers() {
 		c.jobs.timer.Stop()
 	}
 	c.jobs.mu.Unlock()
-	var failed, waiting []job
 	for _, j := range list {
-		if slices.ContainsFunc(failed, j.sameSource) {
-			waiting = append(waiting, j)
-			continue
-		}
-		failed = append(failed, j)
-		c.native.answer(j.origin, j.token, verdictGone, nil)
-	}
-	for _, j := range slices.Backward(waiting) { // each goes to the front of its backlog
-		c.native.answer(j.origin, j.token, verdictReturned, nil)
+		c.native.answer(j.origin, j.token, verdictLost, nil, nil)
 	}
 }
 
@@ -182,25 +184,17 @@ func (s *subscription) worker() *subscription {
 	return s
 }
 
-// rank orders workers by their jobs. Among equals, one whose last answer was a Nak comes last, so that another gets the repeat.
-func (s *subscription) rank() int32 {
-	if s.refusing.Load() {
-		return 2*s.busy.Load() + 1
-	}
-	return 2 * s.busy.Load()
-}
-
 // leastBusy returns the route to the local member of a group that has the lowest rank, or nil. It chooses among equals at
 // random, and leaves out those that have refused.
-func leastBusy(matches []*subscription, group []byte, refused []*subscription) (best *subscription) {
-	var least, equals int32
+func leastBusy(matches []*subscription, group []byte, refused []*subscription, isRepeat bool, now int64) (best *subscription) {
+	var least, equals int64
 	for _, entry := range matches {
 		if entry.members == nil || entry.group != string(group) {
 			continue
 		}
 		entry.members.mu.RLock()
 		for _, s := range entry.members.list {
-			busy := s.worker().rank()
+			busy := s.worker().work.rank(isRepeat, 1, now)
 			if best != nil && busy > least || slices.Contains(refused, s) {
 				continue
 			}
@@ -208,7 +202,7 @@ func leastBusy(matches []*subscription, group []byte, refused []*subscription) (
 				least, equals = busy, 0
 			}
 			equals++
-			if rand.Int32N(equals) == 0 {
+			if rand.Int64N(equals) == 0 {
 				best = s
 			}
 		}
@@ -217,7 +211,7 @@ func leastBusy(matches []*subscription, group []byte, refused []*subscription) (
 	return best
 }
 
-// giveWorker gives m to the least busy local member of r.group among r.matches, or else fails its attempt. bundle encodes m.
+// giveWorker gives m to the least busy local member of r.group among r.matches, or else ends its attempt. bundle encodes m.
 func (r *router) giveWorker(m *Msg, bundle *delivery.Event) error {
 	t, origin, ok := parseAnswerSubject(m.Reply)
 	if !ok {
@@ -228,8 +222,12 @@ func (r *router) giveWorker(m *Msg, bundle *delivery.Event) error {
 	}
 	now := r.native.budget.Now()
 	var refused []*subscription
-	for s := leastBusy(r.matches, r.group, nil); s != nil; s = leastBusy(r.matches, r.group, refused) {
-		if s.client.addJob(job{t, r.origin, s.worker(), now}) {
+	for {
+		s := leastBusy(r.matches, r.group, refused, t.isRepeat(), now)
+		if s == nil {
+			break
+		}
+		if s.client.addJob(job{token: t, origin: r.origin, worker: s.worker(), size: len(m.Data), since: now}) {
 			s.client.queue.endLimits() // the group's window limits its events, and its sender would not learn of a drop
 			if s.client.put(s, r, []Msg{*m}, bundle, now) > 0 {
 				return nil
@@ -238,7 +236,7 @@ func (r *router) giveWorker(m *Msg, bundle *delivery.Event) error {
 		}
 		refused = append(refused, s)
 	}
-	r.native.answer(origin, t, verdictGone, nil)
+	r.native.answer(origin, t, verdictUnsent, []byte(detailUnsent), nil)
 	return nil
 }
 

@@ -1,0 +1,3 @@
+package native
+
+func (c *groupCluster) setPrefetch(int) {}

@@ -1,0 +1,373 @@
+package native
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sort"
+	"time"
+
+	"floe/transport/delivery"
+)
+
+const (
+	// A sender takes no new event while it has this many repeats, or this many bytes of them.
+	maxRepeats     = 1024
+	maxRepeatBytes = 8 << 20
+	// The delay before a repeat starts at firstBackoff and doubles up to lastBackoff, unless a Nak names one.
+	firstBackoff = 50 * time.Millisecond
+	lastBackoff  = 5 * time.Second
+	maxNakDelay  = time.Hour
+	// minFailures is how often an event must have failed before --retry sets it aside.
+	minFailures = 3
+)
+
+var (
+	errNak        = errors.New("the worker has called Nak")
+	errTerminated = errors.New("the worker has called Term")
+	errWorkerGone = errors.New("the worker disconnected before it answered")
+)
+
+// repeats holds the events of a queue group whose first attempt brought no acknowledgement. It decides when each is sent
+// again, and which are set aside. It has no lock, clock or I/O; times are those of Budget.Now. DESIGN.md has the reasons
+// for its rules.
+//
+// A repeat is in waiting, in suspects or in refused, or else at a worker or being written to the file of failed events.
+type repeats struct {
+	all   map[*repeat]struct{}
+	bytes int    // of all
+	added uint64 // numbers them
+
+	waiting  []*repeat // by due time
+	suspects []*repeat // see compareSuspects
+	refused  []*repeat // to be set aside
+
+	sent, sentBytes int // at workers
+	sentSuspects    int
+	suspectWindow   int  // limits sentSuspects
+	yieldsOddPlace  bool // it is the turn of a new event
+
+	// balance counts the events that were acknowledged, less those that have failed. It rises if the workers are healthy.
+	balance int64
+	// nextInDoubt is when the next event may be set aside although the fault may be the workers'.
+	nextInDoubt int64
+}
+
+// repeat is an event that needs another attempt.
+type repeat struct {
+	event  *delivery.Event
+	size   int
+	number uint64
+
+	due     int64
+	backoff time.Duration // the last one
+
+	suspect bool // its last worker was lost, perhaps because of it
+	alone   bool // it is a suspect at a worker, and no other is
+	crashed bool // it is a suspect that was lost alone
+
+	failures                  int
+	cause                     error // of the last failure
+	firstFailure, lastFailure int64
+	// These are the values of repeats.balance after its first failure, and at the start of its last attempt.
+	firstBalance, lastBalance int64
+}
+
+// ending is how an attempt ended, if not with an acknowledgement.
+type ending struct {
+	kind  endingKind
+	delay time.Duration // of a Nak; 0 if it names none
+	cause error         // of a Term
+}
+
+type endingKind int
+
+const (
+	unsent     endingKind = iota // no member took the event, or a stream closed
+	lost                         // the worker disconnected
+	timedOut                     // the worker did not answer in time
+	naked                        // the worker called Nak
+	terminated                   // the worker called Term
+)
+
+// full reports whether new events have to wait.
+func (all *repeats) full() bool { return len(all.all) >= maxRepeats || all.bytes >= maxRepeatBytes }
+
+// idle counts the repeats that wait for their next attempt.
+func (all *repeats) idle() int { return len(all.waiting) + len(all.suspects) }
+
+// acknowledged records an acknowledgement. p is nil for an event's first attempt.
+func (all *repeats) acknowledged(p *repeat) {
+	all.balance++
+	if p == nil {
+		return
+	}
+	all.leaveWorker(p, true)
+	all.remove(p)
+}
+
+// add makes a repeat of an event whose first attempt has ended.
+func (all *repeats) add(ev *delivery.Event, size int, e ending, now int64, retry time.Duration) {
+	if all.all == nil {
+		all.all = map[*repeat]struct{}{}
+	}
+	all.added++
+	p := &repeat{event: ev, size: size, number: all.added}
+	all.all[p] = struct{}{}
+	all.bytes += size
+	all.decide(p, e, now, retry)
+}
+
+// ended records the end of a repeat's attempt.
+func (all *repeats) ended(p *repeat, e ending, now int64, retry time.Duration) {
+	all.leaveWorker(p, e.kind == naked || e.kind == terminated)
+	all.decide(p, e, now, retry)
+}
+
+func (all *repeats) leaveWorker(p *repeat, answered bool) {
+	all.sent--
+	all.sentBytes -= p.size
+	if !p.suspect {
+		return
+	}
+	all.sentSuspects--
+	if answered {
+		all.suspectWindow++
+	}
+}
+
+// decide puts a repeat whose attempt has ended into one of the lists.
+func (all *repeats) decide(p *repeat, e ending, now int64, retry time.Duration) {
+	if e.kind == unsent {
+		all.schedule(p, now+int64(p.nextBackoff()))
+		return
+	}
+	p.suspect = e.kind == lost
+	p.crashed = p.suspect && p.alone
+	if p.suspect {
+		all.suspectWindow = 1
+	}
+	switch {
+	case p.suspect && !p.crashed:
+		all.schedule(p, now)
+		return
+	case e.kind == terminated:
+		p.cause = e.cause
+		all.refused = append(all.refused, p)
+		return
+	}
+	all.countFailure(p, e.kind, now)
+	if all.givesUp(p, e.kind, now, retry) {
+		all.refused = append(all.refused, p)
+		return
+	}
+	delay := p.nextBackoff()
+	if e.delay > 0 {
+		delay = max(e.delay, firstBackoff)
+	}
+	all.schedule(p, now+int64(delay))
+}
+
+func (p *repeat) nextBackoff() time.Duration {
+	p.backoff = min(max(2*p.backoff, firstBackoff), lastBackoff)
+	return p.backoff
+}
+
+func (all *repeats) countFailure(p *repeat, kind endingKind, now int64) {
+	if p.failures == 0 {
+		all.balance--
+		p.firstBalance = all.balance
+		p.firstFailure = now
+	}
+	p.failures++
+	p.lastFailure = now
+	switch kind {
+	case lost:
+		p.cause = errWorkerGone
+	case timedOut:
+		p.cause = delivery.ErrNoAck
+	default:
+		p.cause = errNak
+	}
+}
+
+// givesUp reports whether an event that has just failed is set aside. If so although most events fail, it does not do that
+// again for the time of retry.
+func (all *repeats) givesUp(p *repeat, kind endingKind, now int64, retry time.Duration) bool {
+	if retry == 0 || p.failures < minFailures || now-p.firstFailure < int64(retry) {
+		return false
+	}
+	if p.lastBalance > p.firstBalance { // the workers were healthy when the attempt began
+		return true
+	}
+	if kind == timedOut || now < all.nextInDoubt {
+		return false
+	}
+	all.nextInDoubt = now + int64(retry)
+	return true
+}
+
+func (all *repeats) schedule(p *repeat, due int64) {
+	p.due = due
+	if p.suspect {
+		i, _ := slices.BinarySearchFunc(all.suspects, p, compareSuspects)
+		all.suspects = slices.Insert(all.suspects, i, p)
+		return
+	}
+	all.waiting = slices.Insert(all.waiting, all.countDue(due), p)
+}
+
+// compareSuspects keeps suspects in the order in which they were first lost. Those that have crashed a worker come last, or
+// the others would never get their turn.
+func compareSuspects(a, b *repeat) int {
+	switch {
+	case a.crashed && b.crashed:
+		return cmp.Or(cmp.Compare(a.due, b.due), cmp.Compare(a.number, b.number))
+	case a.crashed:
+		return 1
+	case b.crashed:
+		return -1
+	}
+	return cmp.Compare(a.number, b.number)
+}
+
+// countDue counts the waiting repeats that are due at a time.
+func (all *repeats) countDue(at int64) int {
+	return sort.Search(len(all.waiting), func(i int) bool { return all.waiting[i].due > at })
+}
+
+// nextDue returns the first time after now at which next may have more to return, if there is one.
+func (all *repeats) nextDue(now int64) (at int64, found bool) {
+	if i := all.countDue(now); i < len(all.waiting) {
+		at, found = all.waiting[i].due, true
+	}
+	if len(all.suspects) == 0 {
+		return at, found
+	}
+	if due := all.suspects[0].due; due > now && (!found || due < at) {
+		return due, true
+	}
+	return at, found
+}
+
+// next returns a repeat for a free place, or nil. The caller must report the end of its attempt. places is how many
+// attempts the group may have in flight. If newWaits is set, repeats leave half of those to new events.
+func (all *repeats) next(now int64, places int, newWaits bool) *repeat {
+	list := all.dueList(now)
+	if list == nil || all.sent >= groupWindow/2 || all.sentBytes >= groupWindowBytes/2 {
+		return nil
+	}
+	if newWaits && !all.claimPlace(places) {
+		return nil
+	}
+	p := takeFirst(list)
+	all.sent++
+	all.sentBytes += p.size
+	p.lastBalance = all.balance
+	if p.crashed {
+		all.suspectWindow = 1
+	}
+	p.alone = p.suspect && all.suspectWindow == 1
+	if p.suspect {
+		all.sentSuspects++
+	}
+	return p
+}
+
+// dueList returns the list whose first repeat may be sent now, or nil.
+func (all *repeats) dueList(now int64) *[]*repeat {
+	if len(all.suspects) > 0 {
+		first, window := all.suspects[0], all.suspectWindow
+		if first.crashed {
+			window = 1
+		}
+		if first.due <= now && all.sentSuspects < window {
+			return &all.suspects
+		}
+	}
+	if len(all.waiting) > 0 && all.waiting[0].due <= now {
+		return &all.waiting
+	}
+	return nil
+}
+
+// claimPlace reports whether the next free place belongs to a repeat. Repeats and new events take turns at an odd one.
+func (all *repeats) claimPlace(places int) bool {
+	if 2*all.sent+1 != places {
+		return 2*all.sent < places
+	}
+	claims := !all.yieldsOddPlace
+	all.yieldsOddPlace = claims
+	return claims
+}
+
+func takeFirst(list *[]*repeat) *repeat {
+	p := (*list)[0]
+	(*list)[0] = nil
+	*list = (*list)[1:]
+	return p
+}
+
+// abandon forgets a repeat that next has returned.
+func (all *repeats) abandon(p *repeat) {
+	all.leaveWorker(p, false)
+	all.remove(p)
+}
+
+// nextRefused returns an event to set aside, or nil. The caller must then call remove or notStored.
+func (all *repeats) nextRefused() *repeat {
+	if len(all.refused) == 0 {
+		return nil
+	}
+	return takeFirst(&all.refused)
+}
+
+// notStored has an event repeated that could not be set aside.
+func (all *repeats) notStored(p *repeat, cause error, now int64) {
+	all.countFailure(p, naked, now)
+	p.cause = cause
+	all.schedule(p, now+int64(p.nextBackoff()))
+}
+
+// remove forgets a repeat that is in no list.
+func (all *repeats) remove(p *repeat) {
+	delete(all.all, p)
+	all.bytes -= p.size
+	if len(all.all) == 0 {
+		all.all = nil // a map never shrinks
+	}
+}
+
+// removeListed forgets those repeats in the lists for which gone returns true.
+func (all *repeats) removeListed(gone func(*delivery.Event) bool) {
+	for _, list := range []*[]*repeat{&all.suspects, &all.waiting, &all.refused} {
+		*list = slices.DeleteFunc(*list, func(p *repeat) bool {
+			if !gone(p.event) {
+				return false
+			}
+			all.remove(p)
+			return true
+		})
+	}
+}
+
+// report describes the repeats by the one that has failed for longest.
+func (all *repeats) report(now int64) delivery.GroupReport {
+	r := delivery.GroupReport{Waiting: all.idle(), Full: all.full()}
+	var worst *repeat
+	for p := range all.all {
+		if p.failures > 0 && (worst == nil || compareFailures(p, worst) > 0) {
+			worst = p
+		}
+	}
+	if worst == nil {
+		return r
+	}
+	r.Failures, r.Cause = worst.failures, worst.cause
+	r.FirstFailure, r.LastFailure = time.Duration(now-worst.firstFailure), time.Duration(now-worst.lastFailure)
+	return r
+}
+
+func compareFailures(a, b *repeat) int {
+	return cmp.Or(cmp.Compare(a.lastFailure-a.firstFailure, b.lastFailure-b.firstFailure), cmp.Compare(b.number, a.number))
+}

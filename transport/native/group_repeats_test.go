@@ -1,0 +1,353 @@
+package native
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"floe/transport/delivery"
+)
+
+// repeatsRun drives repeats with a clock of its own. An event's cost is its number.
+type repeatsRun struct {
+	repeats
+	now   int64
+	retry time.Duration
+}
+
+func (r *repeatsRun) first(kind endingKind, events ...int32) {
+	for _, number := range events {
+		r.add(&delivery.Event{Cost: number}, 1, ending{kind: kind}, r.now, r.retry)
+	}
+}
+
+func (r *repeatsRun) wait(d time.Duration) { r.now += int64(d) }
+
+func (r *repeatsRun) end(kind endingKind, sent ...*repeat) {
+	for _, p := range sent {
+		r.ended(p, ending{kind: kind}, r.now, r.retry)
+	}
+}
+
+func (r *repeatsRun) ackOthers(events int) {
+	for range events {
+		r.acknowledged(nil)
+	}
+}
+
+func (r *repeatsRun) sendAll() (sent []*repeat) {
+	for p := r.next(r.now, groupWindow, false); p != nil; p = r.next(r.now, groupWindow, false) {
+		sent = append(sent, p)
+	}
+	return sent
+}
+
+// wantSent sends all that may be sent, and compares their numbers.
+func (r *repeatsRun) wantSent(t *testing.T, want ...int32) []*repeat {
+	t.Helper()
+	sent := r.sendAll()
+	var got []int32
+	for _, p := range sent {
+		got = append(got, p.event.Cost)
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("sent %v, want %v", got, want)
+	}
+	return sent
+}
+
+func TestDelayBeforeARepeat(t *testing.T) {
+	const ms = time.Millisecond
+	backoff := []time.Duration{50 * ms, 100 * ms, 200 * ms, 400 * ms, 800 * ms, 1600 * ms, 3200 * ms, 5000 * ms, 5000 * ms}
+	for name, test := range map[string]struct {
+		ending ending
+		want   []time.Duration
+	}{
+		"Nak":               {ending{kind: naked}, backoff},
+		"timeout":           {ending{kind: timedOut}, backoff},
+		"not sent":          {ending{kind: unsent}, backoff},
+		"lost, then alone":  {ending{kind: lost}, append([]time.Duration{0}, backoff...)},
+		"Nak with a delay":  {ending{kind: naked, delay: time.Minute}, []time.Duration{time.Minute, time.Minute}},
+		"Nak with one of 1": {ending{kind: naked, delay: 1}, []time.Duration{50 * ms, 50 * ms}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var r repeatsRun
+			var got []time.Duration
+			r.add(new(delivery.Event), 1, test.ending, r.now, 0)
+			for range test.want {
+				began := r.now
+				if due, found := r.nextDue(r.now); found {
+					r.now = due - 1
+					r.wantSent(t)
+					r.now = due
+				}
+				got = append(got, time.Duration(r.now-began))
+				r.ended(r.wantSent(t, 0)[0], test.ending, r.now, 0)
+			}
+			if diff := cmp.Diff(test.want, got); diff != "" {
+				t.Error(diff)
+			}
+		})
+	}
+}
+
+func TestNextDueIsTheEarliestOfRepeatsAndSuspects(t *testing.T) {
+	for _, nakDelay := range []time.Duration{firstBackoff, time.Hour} {
+		var r repeatsRun
+		r.add(new(delivery.Event), 1, ending{kind: naked, delay: nakDelay}, r.now, 0)
+		r.wait(time.Millisecond)
+		r.first(lost, 1)
+		r.end(lost, r.wantSent(t, 1)...)
+		want := min(nakDelay, time.Millisecond+firstBackoff)
+		if got, _ := r.nextDue(r.now); time.Duration(got) != want {
+			t.Errorf("beside a delay of %v, the next is due at %v, want %v", nakDelay, time.Duration(got), want)
+		}
+	}
+}
+
+func TestWhenAFailingEventIsSetAside(t *testing.T) {
+	type step struct {
+		acks, failures int // of other events, before the attempt
+		acksDuring     int
+	}
+	for name, test := range map[string]struct {
+		retry   time.Duration
+		kind    endingKind
+		inDoubt bool   // another event has just been set aside in doubt
+		steps   []step // the attempts after the first, ten seconds apart
+		want    bool   // after the last
+	}{
+		"others succeed":                  {retry: time.Second, kind: naked, inDoubt: true, steps: []step{{acks: 1}, {}}, want: true},
+		"two failures":                    {retry: time.Second, kind: naked, steps: []step{{acks: 1}}},
+		"for exactly --retry":             {retry: 20 * time.Second, kind: naked, steps: []step{{acks: 1}, {}}, want: true},
+		"not for long enough":             {retry: 21 * time.Second, kind: naked, steps: []step{{acks: 1}, {}}},
+		"without --retry":                 {kind: naked, steps: []step{{acks: 1}, {}, {}, {}}},
+		"as many fail as succeed":         {retry: time.Second, kind: naked, inDoubt: true, steps: []step{{acks: 2, failures: 2}, {}}},
+		"one more succeeds than fails":    {retry: time.Second, kind: naked, inDoubt: true, steps: []step{{acks: 3, failures: 2}, {}}, want: true},
+		"others succeed only meanwhile":   {retry: time.Second, kind: timedOut, steps: []step{{}, {acksDuring: 100}}},
+		"nothing else happens":            {retry: time.Second, kind: naked, steps: []step{{}, {}}, want: true},
+		"nothing else, after another one": {retry: time.Second, kind: naked, inDoubt: true, steps: []step{{}, {}, {}}},
+		"only timeouts":                   {retry: time.Second, kind: timedOut, steps: []step{{}, {}, {}, {}}},
+		"timeouts while others succeed":   {retry: time.Second, kind: timedOut, steps: []step{{acks: 1}, {}}, want: true},
+		"never sent":                      {retry: time.Second, kind: unsent, steps: []step{{acks: 1}, {}, {}, {}}},
+		"lost alone three times":          {retry: time.Second, kind: lost, steps: []step{{}, {}, {}}, want: true},
+		"Term":                            {kind: terminated, want: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := repeatsRun{retry: test.retry}
+			if test.inDoubt {
+				r.nextInDoubt = int64(time.Hour)
+			}
+			r.first(test.kind, 1)
+			for _, s := range test.steps {
+				r.wait(10 * time.Second)
+				r.ackOthers(s.acks)
+				for range s.failures {
+					r.add(new(delivery.Event), 1, ending{kind: naked, delay: time.Hour}, r.now, r.retry)
+				}
+				sent := r.wantSent(t, 1)
+				r.ackOthers(s.acksDuring)
+				r.end(test.kind, sent...)
+			}
+			if got := r.nextRefused() != nil; got != test.want {
+				t.Errorf("set aside: %t", got)
+			}
+		})
+	}
+}
+
+func TestOneEventIsSetAsidePerRetryWhileAllFail(t *testing.T) {
+	r := repeatsRun{retry: 15 * time.Second}
+	r.first(naked, 1, 2, 3, 4, 5)
+	var got []int
+	for range 9 {
+		r.wait(5 * time.Second)
+		r.end(naked, r.sendAll()...)
+		got = append(got, len(r.refused))
+	}
+	if diff := cmp.Diff([]int{0, 0, 1, 1, 1, 2, 2, 2, 3}, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestSuspectsRestartWithAWindowThatGrowsWithEachAnswer(t *testing.T) {
+	var r repeatsRun
+	r.first(lost, 1, 2, 3, 4, 5, 6, 7, 8, 9)
+	r.acknowledged(r.wantSent(t, 1)[0])
+	sent := r.wantSent(t, 2, 3)
+	r.end(naked, sent[0])
+	sent = append(sent[1:], r.wantSent(t, 4, 5)...)
+	r.end(timedOut, sent[0]) // that is no answer
+	sent = append(sent[1:], r.wantSent(t, 6)...)
+	r.end(terminated, sent[0])
+	sent = append(sent[1:], r.wantSent(t, 7, 8)...)
+
+	r.end(lost, sent[3], sent[1], sent[0])
+	r.wantSent(t) // one is still at a worker
+	r.end(lost, sent[2])
+	r.end(lost, r.wantSent(t, 5)...)
+	if got := r.report(r.now); r.balance != 1-3 {
+		t.Errorf("want failures of 2, 3 and 5; the balance is %d, and the report %+v", r.balance, got)
+	}
+
+	r.wait(firstBackoff) // the one that has crashed a worker comes last, and alone
+	sent = r.wantSent(t, 6, 2, 3)
+	r.acknowledged(sent[0])
+	for _, p := range r.wantSent(t, 7, 8) {
+		r.acknowledged(p)
+	}
+	sent = r.wantSent(t, 9)
+	r.acknowledged(sent[0])
+	if last := r.wantSent(t, 5)[0]; !last.alone {
+		t.Error("it was not sent alone")
+	}
+}
+
+func TestSuspectsThatHaveCrashedAWorkerTakeTurns(t *testing.T) {
+	var r repeatsRun
+	r.first(lost, 1, 2)
+	for _, want := range []int32{1, 2, 1, 2} {
+		r.wait(lastBackoff)
+		r.end(lost, r.wantSent(t, want)...)
+	}
+}
+
+func TestLimitsOfRepeats(t *testing.T) {
+	for name, test := range map[string]struct {
+		events, size int
+		full         bool
+		sent         int
+	}{
+		"below the count": {events: maxRepeats - 1, size: 1, sent: groupWindow / 2},
+		"at the count":    {events: maxRepeats, size: 1, full: true, sent: groupWindow / 2},
+		"below the bytes": {events: 7, size: 1 << 20, sent: 4},
+		"at the bytes":    {events: 8, size: 1 << 20, full: true, sent: 4},
+		"one large event": {events: 1, size: 9 << 20, full: true, sent: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var r repeatsRun
+			for range test.events {
+				r.add(new(delivery.Event), test.size, ending{kind: naked}, r.now, 0)
+			}
+			r.wait(firstBackoff)
+			sent := r.sendAll()
+			if r.full() != test.full || len(sent) != test.sent {
+				t.Fatalf("full: %t; %d were sent", r.full(), len(sent))
+			}
+			r.acknowledged(sent[0])
+			if more := len(r.sendAll()); r.full() || more != min(1, test.events-1) {
+				t.Errorf("after an acknowledgement, full: %t; %d more were sent", r.full(), more)
+			}
+		})
+	}
+}
+
+func TestRepeatsGetHalfOfThePlacesAndTakeTurnsAtAnOddOne(t *testing.T) {
+	for places, want := range map[int][]int{1: {1, 0, 1, 0}, 2: {1, 1, 1, 1}, 5: {3, 2, 3, 2}, 8: {4, 4, 4, 4}} {
+		var r repeatsRun
+		r.first(naked, make([]int32, 50)...)
+		r.wait(firstBackoff)
+		var got []int
+		for range want {
+			var sent []*repeat
+			for p := r.next(r.now, places, true); p != nil; p = r.next(r.now, places, true) {
+				sent = append(sent, p)
+			}
+			got = append(got, len(sent))
+			for _, p := range sent {
+				r.acknowledged(p)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("of %d places, repeats got %v, want %v", places, got, want)
+		}
+	}
+}
+
+func TestReportDescribesTheEventThatHasFailedForLongest(t *testing.T) {
+	var r repeatsRun
+	r.add(new(delivery.Event), 1, ending{kind: naked, delay: time.Hour}, r.now, 0)
+	r.wait(time.Second)
+	r.first(naked, 1)
+	r.first(unsent, 2)
+	r.wait(2 * time.Second)
+	r.end(timedOut, r.wantSent(t, 1, 2)[0])
+	r.wait(4 * time.Second)
+	want := delivery.GroupReport{Waiting: 2, Failures: 2, Cause: delivery.ErrNoAck, FirstFailure: 6 * time.Second, LastFailure: 4 * time.Second}
+	if got := r.report(r.now); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestRankOfAWorker(t *testing.T) {
+	type state struct {
+		busy, failures int32
+		since          time.Duration // the last failure
+	}
+	rank := func(s state, isRepeat bool) int64 {
+		var w workload
+		w.busy.Store(s.busy)
+		for range s.failures {
+			w.noteFailure(0)
+		}
+		return w.rank(isRepeat, 1, int64(s.since))
+	}
+	for name, test := range map[string]struct {
+		isRepeat      bool
+		better, worse state
+	}{
+		"less busy":                      {better: state{busy: 1}, worse: state{busy: 2}},
+		"three failures are no load":     {better: state{failures: 3}, worse: state{busy: 1}},
+		"four are":                       {better: state{busy: 3}, worse: state{failures: 4}},
+		"but no more than their number":  {better: state{failures: 4}, worse: state{busy: 5}},
+		"an idle one is tried again":     {better: state{failures: 100, since: probeAfter}, worse: state{busy: 1}},
+		"but not too soon":               {better: state{busy: 1}, worse: state{failures: 100, since: probeAfter - 1}},
+		"and with one event":             {better: state{busy: 100}, worse: state{busy: 1, failures: 100, since: time.Hour}},
+		"a repeat avoids any failure":    {isRepeat: true, better: state{busy: 100_000}, worse: state{failures: 1, since: time.Hour}},
+		"a repeat counts up to four":     {isRepeat: true, better: state{busy: 9, failures: 3}, worse: state{failures: 4}},
+		"and then goes to the less busy": {isRepeat: true, better: state{failures: 100}, worse: state{busy: 1, failures: 4}},
+	} {
+		if better, worse := rank(test.better, test.isRepeat), rank(test.worse, test.isRepeat); better >= worse {
+			t.Errorf("%s: the ranks are %d and %d", name, better, worse)
+		}
+	}
+}
+
+func TestEndingOfAnAnswer(t *testing.T) {
+	for answer, want := range map[string]ending{
+		`-NAK`:                       {kind: naked},
+		`-NAK {"delay": 3000000000}`: {kind: naked, delay: 3 * time.Second},
+		`-NAK {"delay":1.5e9}`:       {kind: naked, delay: 1500 * time.Millisecond},
+		`-NAK {"delay": 1e300}`:      {kind: naked, delay: time.Hour},
+		`-NAK {"delay": -5}`:         {kind: naked},
+		`-NAK {"delay": "soon"}`:     {kind: naked},
+		"-NAK 90s\r\n":               {kind: naked, delay: 90 * time.Second},
+		`-NAK 25h`:                   {kind: naked, delay: time.Hour},
+		`-NAK -1s`:                   {kind: naked},
+		`+TERM`:                      {kind: terminated, cause: errTerminated},
+	} {
+		if got := endingOf(verdictOf([]byte(answer))); got != want {
+			t.Errorf("%q: got %+v, want %+v", answer, got, want)
+		}
+	}
+	if got := endingOf(verdictOf([]byte("+TERM no\x1b[2J stock"))).cause.Error(); got != `the worker has called Term: "no\x1b[2J stock"` {
+		t.Errorf("the cause of a Term is %s", got)
+	}
+	if unmarked, marked := endingOf(verdictUnsent, nil), endingOf(verdictUnsent, []byte(detailUnsent)); unmarked.kind != lost || marked.kind != unsent {
+		t.Errorf("got %+v from v0.10.0, and %+v from this release", unmarked, marked)
+	}
+}
+
+func FuzzAnswer(f *testing.F) {
+	for _, seed := range []string{"", "+ACK", `-NAK {"delay": 1}`, "-NAK 1s", "+TERM why", "+WPI"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, payload []byte) {
+		v, detail := verdictOf(payload)
+		if e := endingOf(v, detail); len(detail) > maxDetail || e.delay < 0 || e.delay > maxNakDelay {
+			t.Errorf("got %+v from a detail of %d bytes", e, len(detail))
+		}
+	})
+}

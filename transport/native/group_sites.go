@@ -1,0 +1,99 @@
+package native
+
+import (
+	"math/rand/v2"
+	"slices"
+)
+
+// site is a node with members of a queue group.
+type site struct {
+	via     *outlet // nil for this node
+	members int64
+	stalled bool
+	load    *workload
+}
+
+// sites chooses among the nodes that have members of a queue group. It is not safe for concurrent use.
+type sites struct {
+	list  []site
+	loads map[string]*workload // by node id, or "" for this node
+}
+
+// find lists, in random order, the nodes of those subscriptions that are members of the group. Nodes behind a stalled stream
+// count only if there is no other.
+func (all *sites) find(n *Native, matches []*subscription, group string) {
+	all.list = all.list[:0]
+	for _, member := range matches {
+		if member.group == group {
+			all.add(n, member)
+		}
+	}
+	if slices.ContainsFunc(all.list, func(at site) bool { return !at.stalled }) {
+		all.list = slices.DeleteFunc(all.list, func(at site) bool { return at.stalled })
+	}
+	rand.Shuffle(len(all.list), func(i, j int) { all.list[i], all.list[j] = all.list[j], all.list[i] })
+}
+
+func (all *sites) add(n *Native, member *subscription) {
+	via := member.outlet
+	if i := slices.IndexFunc(all.list, func(at site) bool { return at.via == via }); i >= 0 {
+		all.list[i].members += member.weight.Load()
+		return
+	}
+	answers, stalled := n.pathTo(via)
+	if answers {
+		all.list = append(all.list, site{via: via, members: member.weight.Load(), stalled: stalled, load: all.loadOf(via)})
+	}
+}
+
+func (all *sites) loadOf(via *outlet) *workload {
+	node := ""
+	if via != nil {
+		node = via.node
+	}
+	if all.loads == nil {
+		all.loads = map[string]*workload{}
+	}
+	if all.loads[node] == nil {
+		all.loads[node] = new(workload)
+	}
+	return all.loads[node]
+}
+
+// totals counts the members of the listed nodes, and their attempts in flight.
+func (all *sites) totals() (members, busy int) {
+	for _, at := range all.list {
+		members += int(at.members)
+		busy += int(at.load.busy.Load())
+	}
+	return members, busy
+}
+
+// best returns the first node with the lowest rank. The list must not be empty.
+func (all *sites) best(isRepeat bool, now int64) site {
+	best := all.list[0]
+	for _, at := range all.list[1:] {
+		if at.load.rank(isRepeat, at.members, now) < best.load.rank(isRepeat, best.members, now) {
+			best = at
+		}
+	}
+	return best
+}
+
+// pathTo reports whether the workers behind an outlet can answer, and whether either direction is stalled. Answers need a
+// stream from their node, so the first call has the streams opened. o is nil for this node.
+func (n *Native) pathTo(o *outlet) (answers, stalled bool) {
+	if o == nil {
+		return true, false
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.awaitsAnswers {
+		n.awaitsAnswers = true
+		n.seq++
+		n.addInlets()
+		n.notifyChanged()
+	}
+	in := n.inlets[o.node]
+	return in != nil && in.acked > 0, in.isStalled() || o.stall.active.Load()
+}

@@ -1,0 +1,49 @@
+package native
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// brokenAfter is the number of failures in a row from which a worker or a node looks broken. Fewer may be bad events.
+	brokenAfter = 4
+	// probeAfter is how long after its last failure an idle one gets another new event, so that it can recover.
+	probeAfter = time.Second
+)
+
+// workload is the state by which a worker is chosen among those of its node, and a node among those of a queue group. It is
+// safe for concurrent use.
+type workload struct {
+	busy     atomic.Int32 // unanswered events
+	failures atomic.Int32 // since its last acknowledgement
+	failedAt atomic.Int64 // see Budget.Now
+}
+
+// maxFailures keeps the count of a long outage from overflowing.
+const maxFailures = 1 << 24
+
+func (w *workload) noteFailure(now int64) {
+	if w.failures.Load() < maxFailures {
+		w.failures.Add(1)
+	}
+	w.failedAt.Store(now)
+}
+
+func (w *workload) noteAck() { w.failures.Store(0) }
+
+// rank is lowest for the worker or node that should get an event. A broken one answers at once, so without its failures it
+// would always be the least busy.
+func (w *workload) rank(isRepeat bool, members, now int64) int64 {
+	const loadBits, fractionBits = 48, 16
+	busy, failures := int64(w.busy.Load()), int64(w.failures.Load())
+	if isRepeat {
+		return min(failures, brokenAfter)<<loadBits + busy<<fractionBits/members
+	}
+	load := busy
+	dueForProbe := busy == 0 && now-w.failedAt.Load() >= int64(probeAfter)
+	if failures >= brokenAfter && !dueForProbe {
+		load += failures
+	}
+	return load << fractionBits / members
+}
