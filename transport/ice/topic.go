@@ -3,6 +3,7 @@ package ice
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"floe/fsm"
@@ -71,9 +72,15 @@ func returnProxy(c *server.Call, p proto.Proxy) error {
 	return c.In.Finish()
 }
 
+// destroy refuses a topic with a durable queue group, because Ice has no way to ask for consent. Many stop scripts destroy
+// their topic, and the group's workers would not notice that they have become plain subscribers.
 func (t *topic) destroy(ctx context.Context, c *server.Call) error {
 	if err := c.In.Finish(); err != nil {
 		return err
+	}
+	current := t.face.fresh(ctx).Graph.Topic(t.Name)
+	if current != nil && len(current.Groups()) > 0 {
+		return unknownException(fmt.Sprintf("topic %q has a queue group; use floe destroy, or first floe group remove", t.Name))
 	}
 	_, err := t.face.propose(ctx, c.Request, fsm.DestroyTopic{Name: t.Name})
 	return err
