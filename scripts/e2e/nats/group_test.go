@@ -256,3 +256,25 @@ func TestDurableGroupBehindALinkWaitsForAWorkerInProgress(t *testing.T) {
 	busy.client.must(long.Ack())
 	busy.expectDone(east, "long")
 }
+
+// The worker is on another node than the backlog. It refuses one event, which must come again.
+func TestWorkerGetsTheBacklogOfItsGroupAfterAKill(t *testing.T) {
+	t.Parallel()
+	c := floetest.StartCluster(t, 3, withNATS)
+	n1 := c.Nodes[0]
+	n1.Must("create", "orders")
+	n1.Must("policy", "set", "orders", "--durable", "--retry", "1h")
+	n1.Must("group", "add", "orders", "billing")
+	n1.Must("pub", "orders", "stored")
+	n1.Kill()
+	n1.Start("--join", c.PeersWithout(n1))
+	n1.WaitReady()
+
+	w := joinGroup(connectNATS(t, c.Nodes[1]), "orders")
+	refused := w.expect("stored")
+	w.client.must(refused.Nak())
+	if id := w.finish("stored")["stored"]; id != idOf(t, refused) {
+		t.Errorf("the id changed from %s to %s", idOf(t, refused), id)
+	}
+	w.expectDone(n1, "orders")
+}

@@ -17,10 +17,19 @@ import (
 
 // runSingleNode runs a node with these listeners until the test ends.
 func runSingleNode(t *testing.T, listen map[string]string) *Node {
-	n, err := New(Config{
+	return runConfiguredNode(t, singleNodeConfig(t, listen))
+}
+
+func singleNodeConfig(t *testing.T, listen map[string]string) Config {
+	return Config{
 		DataDir: t.TempDir(), Bind: "127.0.0.1", Listen: listen,
 		ClusterConfig: ClusterConfig{Timing: "lan"}, StopTimeout: 10 * time.Second, LogOutput: io.Discard,
-	})
+	}
+}
+
+// runConfiguredNode runs a node until the test ends.
+func runConfiguredNode(t *testing.T, config Config) *Node {
+	n, err := New(config)
 	if err != nil {
 		t.Fatal(err)
 	}
