@@ -125,7 +125,7 @@ func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from s
 	if r := n.raft(); r == nil || !r.Gate.LeadsIn(term) {
 		return fsm.Result{}, publicError(rpc.ErrNotLeader)
 	}
-	if err := n.checkVersion(ctx, op); err != nil {
+	if err := n.ensureVersion(ctx, op); err != nil {
 		return fsm.Result{}, err
 	}
 	results, err := n.submit(ctx, n.ID(), p.group)
@@ -194,7 +194,7 @@ func (p *proposal) withDeadline(ctx context.Context) (context.Context, context.C
 
 func (p *proposal) run(ctx context.Context) ([]fsm.Result, error) {
 	ctx = fsm.WithAuthority(ctx, 0) // the commands carry it, so that a retry still gets the result of an applied copy
-	if err := p.n.checkVersion(ctx, p.op()); err != nil {
+	if err := p.n.ensureVersion(ctx, p.op()); err != nil {
 		return nil, p.outcome(err)
 	}
 	ctx, cancel := reservePollTime(ctx, p.n.self.PollTimeout)

@@ -24,10 +24,10 @@ func (n *Node) checkProposable(op fsm.Op) error {
 	return nil
 }
 
-// checkVersion refuses an op that needs a higher cluster version. The state would refuse it too, but only on the nodes
+// ensureVersion refuses an op that needs a higher cluster version. The state would refuse it too, but only on the nodes
 // that know the op: an older release halts at an unknown kind, and ignores unknown fields. It raises the
 // version for an op that is meant to do so; see [fsm.View.RaisedFor].
-func (n *Node) checkVersion(ctx context.Context, op fsm.Op) error {
+func (n *Node) ensureVersion(ctx context.Context, op fsm.Op) error {
 	if supports(n.state.View(), op) {
 		return nil
 	}
@@ -48,6 +48,9 @@ func (n *Node) checkVersion(ctx context.Context, op fsm.Op) error {
 		return cmp.Or(err, result.Err())
 	}
 	_, err = n.Propose(ctx, fsm.RaiseVersion{Version: raised.Version}, "node "+n.ID())
+	if supports(n.state.View(), op) { // the raise is refused if another request has raised the version further
+		return nil
+	}
 	return err
 }
 

@@ -92,7 +92,7 @@ func (o Unlink) apply(d *draft) (Result, error) {
 }
 
 func (o Subscribe) apply(d *draft) (Result, error) {
-	o.Subscription.Group = ""                    // only AddGroup declares one
+	o.Subscription = withoutGroup(o.Subscription)
 	if !d.mayReceive(o.Topic, &o.Subscription) { // a grant changed after the adapter checked the request
 		return Result{}, &Refusal{Kind: ErrDenied, Name: o.Topic, Detail: "the client lacks subscribe on it"}
 	}
@@ -181,7 +181,7 @@ func (o Batch) apply(d *draft) (Result, error) {
 // iterate over it.
 func changesGraphOnce(op Op) bool {
 	switch op.(type) {
-	case CreateTopic, DestroyTopic, Link, Unlink, Subscribe, Unsubscribe, AddGroup, DropGroup:
+	case CreateTopic, DestroyTopic, Link, Unlink, Subscribe, Unsubscribe, AddGroup, SetGroup, DropGroup:
 		return true
 	}
 	return false

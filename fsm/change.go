@@ -29,6 +29,7 @@ type Change struct {
 	Topics        []TopicChange        `codec:"ct,omitempty"`
 	Links         []LinkChange         `codec:"cl,omitempty"`
 	Subscriptions []SubscriptionChange `codec:"cs,omitempty"`
+	Prefetches    []PrefetchChange     `codec:"cp,omitempty"`
 	Routes        []RouteChange        `codec:"cr,omitempty"`
 	MEIDs         []MEIDChange         `codec:"cm,omitempty"`
 	Servers       []ServerChange       `codec:"cv,omitempty"`
@@ -70,8 +71,18 @@ type SubscriptionChange struct {
 	Made     bool            `codec:"m,omitempty"`
 	// Group is set for a durable queue group, whose name is that of Identity.
 	Group bool `codec:"g,omitempty"`
+	// Prefetch is the prefetch with which a group was added or removed.
+	Prefetch int `codec:"f,omitempty"`
 	// Was is the complete subscription. It is set only if the subscription was removed along with its topic.
 	Was *topics.Subscription `codec:"w,omitempty"`
+}
+
+// PrefetchChange holds the prefetch of a durable queue group before and after a change that kept the group.
+type PrefetchChange struct {
+	Topic string `codec:"t"`
+	Group string `codec:"g"`
+	Was   int    `codec:"w,omitempty"`
+	Is    int    `codec:"i,omitempty"`
 }
 
 // RouteChange holds the entries of one route key before and after a change. Derived is true for routes that were
@@ -107,7 +118,7 @@ type ServerChange struct {
 // OfContent reports whether the change affected the graph or the routes.
 func (c *Change) OfContent() bool {
 	return c.Cut || c.Kind == KindCommitRestore ||
-		len(c.Topics)+len(c.Links)+len(c.Subscriptions)+len(c.Routes)+len(c.MEIDs) > 0
+		len(c.Topics)+len(c.Links)+len(c.Subscriptions)+len(c.Prefetches)+len(c.Routes)+len(c.MEIDs) > 0
 }
 
 // Touches reports whether the change involves the topic. If Cut is set, it may miss some topics.
@@ -116,7 +127,8 @@ func (c *Change) Touches(topic string) bool {
 		slices.ContainsFunc(c.Links, func(l LinkChange) bool {
 			return l.From == topic || l.To == topic && l.Target().Remote == nil
 		}) ||
-		slices.ContainsFunc(c.Subscriptions, func(s SubscriptionChange) bool { return s.Topic == topic })
+		slices.ContainsFunc(c.Subscriptions, func(s SubscriptionChange) bool { return s.Topic == topic }) ||
+		slices.ContainsFunc(c.Prefetches, func(p PrefetchChange) bool { return p.Topic == topic })
 }
 
 // TopicNames returns the sorted names of the topics that the change involves.
@@ -134,6 +146,9 @@ func (c *Change) TopicNames() []string {
 	}
 	for _, s := range c.Subscriptions {
 		names = append(names, s.Topic)
+	}
+	for _, p := range c.Prefetches {
+		names = append(names, p.Topic)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -167,6 +182,9 @@ func (c *Change) size() int {
 	}
 	for i := range c.Subscriptions {
 		n += c.Subscriptions[i].size()
+	}
+	for i := range c.Prefetches {
+		n += c.Prefetches[i].size()
 	}
 	for i := range c.Routes {
 		n += c.Routes[i].size()
@@ -202,6 +220,8 @@ func (c *SubscriptionChange) size() int {
 	}
 	return n
 }
+
+func (c *PrefetchChange) size() int { return 50 + len(c.Topic) + len(c.Group) }
 
 func (c *RouteChange) size() int {
 	n := 60

@@ -57,6 +57,7 @@ const (
 	formatFence8  = 4
 	formatFence9  = 5
 	formatFence10 = 6
+	formatFence11 = 7
 )
 
 // MaxCommand is the largest encoded command, in bytes.
@@ -156,7 +157,9 @@ func formatOf(op Op) byte {
 		return format
 	}
 	switch {
-	case version >= Version10:
+	case version >= Version11:
+		return formatFence11
+	case version == Version10:
 		return formatFence10
 	case version == Version9:
 		return formatFence9
@@ -174,7 +177,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		return nil, fmt.Errorf("invalid size of %d bytes", len(b))
 	}
 	switch b[0] {
-	case formatMsgpack, formatFence7, formatFence8, formatFence9, formatFence10:
+	case formatMsgpack, formatFence7, formatFence8, formatFence9, formatFence10, formatFence11:
 		return b[1:], nil
 	case formatSnappy:
 		if n, err := snappy.DecodedLen(b[1:]); err == nil && n >= MaxCommand {
@@ -182,7 +185,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		}
 		return snappy.Decode(nil, b[1:])
 	}
-	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence10)
+	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence11)
 }
 
 func encodeOp(enc *codec.Encoder, op Op) error {

@@ -24,7 +24,7 @@ func (e *effect) isNoOp(op Op) bool {
 		return known && was.Equal(o.Member)
 	case ChangeRoutes, CommitRoutes, ChangeFacts:
 		return e.before.Routes.Version == e.after.Routes.Version
-	case Unsubscribe, AddGroup, Batch, Link, EndSubscriptions, Reap:
+	case Unsubscribe, AddGroup, SetGroup, Batch, Link, EndSubscriptions, Reap:
 		return !e.change.OfContent() && (e.change.Name == "" || e.sameSettings())
 	}
 	return false
@@ -82,6 +82,8 @@ func (e *effect) names(op Op) []string {
 	case Unsubscribe:
 		return []string{o.Topic}
 	case AddGroup:
+		return []string{o.Topic}
+	case SetGroup:
 		return []string{o.Topic}
 	case DropGroup:
 		return []string{o.Topic}
@@ -188,7 +190,7 @@ func copied[E any](e *E) *E {
 // records removed subscriptions in full.
 func (e *effect) subscriptions(topic string, was, is []topics.Subscription, keep bool) {
 	note := func(s *topics.Subscription, made bool) {
-		c := SubscriptionChange{Topic: topic, Identity: s.Identity, Made: made, Group: s.Group != ""}
+		c := SubscriptionChange{Topic: topic, Identity: s.Identity, Made: made, Group: s.Group != "", Prefetch: s.Prefetch}
 		if keep {
 			c.Was = copied(s)
 		}
@@ -205,8 +207,19 @@ func (e *effect) subscriptions(topic string, was, is []topics.Subscription, keep
 			note(&is[0], true)
 			is = is[1:]
 		default:
+			e.prefetch(PrefetchChange{Topic: topic, Group: is[0].Group, Was: was[0].Prefetch, Is: is[0].Prefetch})
 			was, is = was[1:], is[1:]
 		}
+	}
+}
+
+// prefetch records c, unless its values are equal.
+func (e *effect) prefetch(c PrefetchChange) {
+	if c.Was == c.Is {
+		return
+	}
+	if e.reserve(c.size()) {
+		e.change.Prefetches = append(e.change.Prefetches, c)
 	}
 }
 

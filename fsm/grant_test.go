@@ -218,7 +218,8 @@ func TestOpsWithoutRuleAreDeniedToEveryGrant(t *testing.T) {
 	v := n.View()
 	// The list is not derived from the rules, so that opening an op to a grant takes a second decision.
 	aboutTopics := []fsm.Kind{fsm.KindCreateTopic, fsm.KindDestroyTopic, fsm.KindLink, fsm.KindUnlink,
-		fsm.KindSubscribe, fsm.KindTakeOver, fsm.KindUnsubscribe, fsm.KindBatch, fsm.KindRevert, fsm.KindAddGroup, fsm.KindDropGroup}
+		fsm.KindSubscribe, fsm.KindTakeOver, fsm.KindUnsubscribe, fsm.KindBatch, fsm.KindRevert, fsm.KindAddGroup, fsm.KindDropGroup,
+		fsm.KindSetGroup}
 	for name, c := range golden() {
 		if err := v.Permits(v.Grants.Of("cert:wide"), c.Op); (err == nil) != slices.Contains(aboutTopics, c.Op.Kind()) {
 			t.Errorf("%s with the widest grant: %v", name, err)

@@ -11,14 +11,17 @@ import (
 
 // Reasons for refusing a change of the durable queue groups.
 const (
-	// ErrGroup means that the name is invalid, or that the change would leave a group on a topic that is not durable.
+	// ErrGroup means that the name or the prefetch is invalid, or that the change would leave a group on a topic that is not durable.
 	ErrGroup topics.Kind = "invalid queue group"
 	// ErrNoGroup means that the topic has no such group.
 	ErrNoGroup topics.Kind = "no such queue group"
 )
 
-// maxGroupName limits the name of a group, in bytes. Replicas must agree on it.
-const maxGroupName = 255
+// Replicas must agree on these limits.
+const (
+	maxGroupName = 255 // in bytes
+	maxPrefetch  = 256
+)
 
 // AddGroup declares a durable queue group: a subscription without an owner or a proxy, whose events go to the NATS
 // subscribers in the queue group of that name. Only [DropGroup] and the topic's destruction remove it. The result's Count
@@ -26,6 +29,14 @@ const maxGroupName = 255
 type AddGroup struct {
 	Topic string `codec:"t"`
 	Name  string `codec:"n"`
+}
+
+// SetGroup is like [AddGroup], but also sets the group's prefetch; 0 removes it. An existing group keeps its serial, and with
+// that its backlogs. The result's Count is 0 if nothing changed.
+type SetGroup struct {
+	Topic    string `codec:"t"`
+	Name     string `codec:"n"`
+	Prefetch int    `codec:"f,omitempty"`
 }
 
 // DropGroup removes a durable queue group, and with it its backlogs.
@@ -36,6 +47,9 @@ type DropGroup struct {
 
 // Kind implements [Op].
 func (AddGroup) Kind() Kind { return KindAddGroup }
+
+// Kind implements [Op].
+func (SetGroup) Kind() Kind { return KindSetGroup }
 
 // Kind implements [Op].
 func (DropGroup) Kind() Kind { return KindDropGroup }
@@ -49,6 +63,27 @@ func CheckGroupName(name string) error {
 	}
 	return &Refusal{Kind: ErrGroup, Name: fmt.Sprintf("%.100s", name), Detail: fmt.Sprintf(
 		`a name has 1 to %d bytes, without spaces, control characters, quotes, / \ * or >`, maxGroupName)}
+}
+
+// Check returns a *[Refusal] if the name or the prefetch is invalid.
+func (o SetGroup) Check() error {
+	if err := CheckGroupName(o.Name); err != nil {
+		return err
+	}
+	if o.Prefetch < 0 || o.Prefetch > maxPrefetch {
+		return &Refusal{Kind: ErrGroup, Name: o.Name, Detail: fmt.Sprintf(
+			"the prefetch must be from 1 to %d, or 0 for none, not %d", maxPrefetch, o.Prefetch)}
+	}
+	return nil
+}
+
+// For returns an op that has the effect of o on v. That is an [AddGroup] if there is no prefetch to set or to remove, so
+// that only the use of a prefetch needs [Version11].
+func (o SetGroup) For(v *View) Op {
+	if o.Prefetch == 0 && v.Graph.Prefetch(o.Topic, o.Name) == 0 {
+		return AddGroup{Topic: o.Topic, Name: o.Name}
+	}
+	return o
 }
 
 func (o AddGroup) apply(d *draft) (Result, error) {
@@ -73,6 +108,24 @@ func (o AddGroup) apply(d *draft) (Result, error) {
 	return Result{Serial: serial, Count: 1}, err
 }
 
+func (o SetGroup) apply(d *draft) (Result, error) {
+	if err := o.Check(); err != nil {
+		return Result{}, err
+	}
+	result, err := AddGroup{Topic: o.Topic, Name: o.Name}.apply(d)
+	if err != nil {
+		return Result{}, err
+	}
+	group := *d.Graph.FindSubscription(o.Topic, topics.GroupIdentity(o.Name))
+	if group.Prefetch == o.Prefetch {
+		return result, nil
+	}
+	group.Prefetch = o.Prefetch
+	d.Graph = d.Graph.WithSubscription(o.Topic, group)
+	result.Count = 1
+	return result, nil
+}
+
 func (o DropGroup) apply(d *draft) (Result, error) {
 	if d.Graph.ID(o.Topic) == 0 {
 		return Result{}, refuse(topics.ErrNoTopic, o.Topic)
@@ -83,6 +136,13 @@ func (o DropGroup) apply(d *draft) (Result, error) {
 	g, _, err := d.Graph.Unsubscribe(o.Topic, topics.GroupIdentity(o.Name), 0)
 	d.Graph = g
 	return Result{Count: 1}, err
+}
+
+// withoutGroup clears the fields that only [AddGroup] and [SetGroup] may set.
+func withoutGroup(s topics.Subscription) topics.Subscription {
+	s.Group = ""
+	s.Prefetch = 0
+	return s
 }
 
 // checkNotGroup refuses the ops of Ice subscribers for the identity of a group.
@@ -114,38 +174,11 @@ func sameList[E any](a, b []E) bool { return len(a) == len(b) && (len(a) == 0 ||
 
 // resubscribeOp returns the op that brings back a subscription.
 func resubscribeOp(topic string, s topics.Subscription) Op {
+	if s.Prefetch != 0 {
+		return SetGroup{Topic: topic, Name: s.Group, Prefetch: s.Prefetch}
+	}
 	if s.Group != "" {
 		return AddGroup{Topic: topic, Name: s.Group}
 	}
 	return Subscribe{Topic: topic, Subscription: s}
-}
-
-// RaisedFor returns the state in which op would run. That is v, unless op needs [Version10], which a cluster enters only
-// for such an op: it is then a copy of v with that version. The error is a *[Refusal] if the cluster's version is too low
-// and cannot be raised.
-func (v *View) RaisedFor(op Op) (*View, error) {
-	need := MinVersion(op)
-	if need <= max(v.Version, 1) {
-		return v, nil
-	}
-	if need <= AutomaticVersion {
-		return v, refusef(ErrVersion, "this needs cluster version %d, but the cluster is at %d; upgrade all nodes first", need, v.Version)
-	}
-	var older []string
-	for _, m := range v.Members {
-		if m.Supports < need {
-			older = append(older, m.ID)
-		}
-	}
-	if older != nil {
-		return v, refusef(ErrVersion, "queue groups need cluster version %d; first upgrade or remove the nodes that run an older release: %.200s",
-			need, strings.Join(older, ", "))
-	}
-	if v.Version < AutomaticVersion {
-		return v, refusef(ErrVersion, "queue groups need cluster version %d, but the cluster is at %d; start all voters on this release, "+
-			"and try again", need, v.Version)
-	}
-	raised := *v
-	raised.Version = need
-	return &raised, nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Inverse returns the ops that undo a batch, however large it is. after is what [View.Simulate] returned for the batch.
-// The ops restore topics, links, subscriptions, loaded routes, MEIDs, clusters, policies and the effects of
+// The ops restore topics, links, subscriptions, prefetches, loaded routes, MEIDs, clusters, policies and the effects of
 // [ChangeAccess]. Removals precede additions, so that no limit is exceeded in between.
 func (v *View) Inverse(b Batch, after *View) []Op {
 	var ops, last []Op
@@ -81,6 +81,9 @@ func (v *View) inverseGraph(b Batch, after *View) []Op {
 		} else if s.Group {
 			unlinks = append(unlinks, DropGroup{Topic: s.Topic, Name: s.Identity.Name})
 		}
+	}
+	for _, p := range e.change.Prefetches {
+		rest = append(rest, SetGroup{Topic: p.Topic, Name: p.Group, Prefetch: p.Was})
 	}
 	return slices.Concat(unlinks, destroys, creates, rest)
 }

@@ -30,6 +30,8 @@ func (v *View) Permits(p *access.Permissions, op Op) error {
 		return v.checkUnsubscribe(p, o)
 	case AddGroup:
 		return p.Check(access.Manage, o.Topic)
+	case SetGroup:
+		return p.Check(access.Manage, o.Topic)
 	case DropGroup:
 		return p.Check(access.Manage, o.Topic)
 	case Revert:

@@ -41,7 +41,7 @@ type Policy struct {
 	MaxAge time.Duration `codec:"a,omitempty"`
 	// Retry, unless 0, is how long an event that a durable subscriber fails on is repeated before it is set aside.
 	Retry time.Duration `codec:"r,omitempty"`
-	// Receipts makes floe answer each NATS request to the topic itself, once the event is on disk.
+	// Receipts makes floe answer each NATS request to the topic itself, once the event is on disk. It needs [Version11].
 	Receipts bool `codec:"c,omitempty"`
 }
 
@@ -56,6 +56,9 @@ func (p Policy) String() string {
 	}
 	if p.Retry != 0 {
 		text += " --retry " + durationText(p.Retry)
+	}
+	if p.Receipts {
+		text += " --receipts"
 	}
 	if p.MaxAge != 0 {
 		text += " --max-age " + durationText(p.MaxAge)
@@ -81,6 +84,8 @@ func (p Policy) Check() error {
 		problem = "--keep needs --durable"
 	case p.Retry != 0 && !p.Durable:
 		problem = "--retry needs --durable"
+	case p.Receipts && !p.Durable:
+		problem = "--receipts needs --durable"
 	case !p.Durable && p.MaxAge == 0:
 		problem = "it needs --durable or --max-age"
 	case outOfRange(p.Keep) || outOfRange(p.Retry) || outOfRange(p.MaxAge):

@@ -45,8 +45,16 @@ type CommitRestore struct {
 	Replace bool `codec:"r,omitempty"`
 	// Copy sets [Distribution.Copy]. It needs [Version7].
 	Copy bool `codec:"c,omitempty"`
-	// Groups must be set if the backup is of [Version10], so that the cluster enters that version first.
-	Groups bool `codec:"g,omitempty"`
+	// Groups and Version11 make the cluster enter [Version10] and [Version11] first. [CommitRestore.For] sets them.
+	Groups    bool `codec:"g,omitempty"`
+	Version11 bool `codec:"v,omitempty"`
+}
+
+// For returns the op with the fields that raise the cluster to the version of backup.
+func (o CommitRestore) For(backup *View) CommitRestore {
+	o.Groups = backup.Version >= Version10
+	o.Version11 = backup.Version >= Version11
+	return o
 }
 
 // Kind implements [Op].
@@ -103,7 +111,7 @@ func (v *View) Restorable(backup *View) error {
 }
 
 func (v *View) raisedForBackup(backup *View) (*View, error) {
-	return v.RaisedFor(CommitRestore{Groups: backup.Version >= Version10})
+	return v.RaisedFor(CommitRestore{}.For(backup))
 }
 
 // Replaceable reports whether no client has changed the state, so that a restore or a join may replace it. What the nodes
@@ -248,7 +256,7 @@ func (d *draft) continueIDs(replaced, backup *View) (err error) {
 }
 
 // withCurrentSubscribers gives each subscriber that both graphs have its current proxy, QoS and owner. A restore here does
-// not take the subscriber's process back.
+// not take the subscriber's process back. A group's prefetch is configuration, and stays as it was saved.
 func withCurrentSubscribers(restored, current *topics.Graph) (*topics.Graph, error) {
 	if _, subscribers := current.Totals(); subscribers == 0 {
 		return restored, nil
@@ -263,6 +271,7 @@ func withCurrentSubscribers(restored, current *topics.Graph) (*topics.Graph, err
 		topic.Subscriptions = slices.Clone(t.Subscriptions)
 		for i, saved := range t.Subscriptions {
 			if s, found := running[saved.Identity]; found && s.Group == saved.Group {
+				s.Prefetch = saved.Prefetch
 				s.Serial = saved.Serial // in a running cluster, Graph.Succeeding gives the subscription a new serial
 				topic.Subscriptions[i] = s
 			}

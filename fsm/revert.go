@@ -59,7 +59,7 @@ func (v *View) RevertTo(index uint64) (Batch, error) {
 			v.History.Floor(), index)
 	}
 	p := revertPlan{view: v, topics: map[string]bool{}, links: map[linkKey]LinkChange{}, meids: map[string]string{},
-		subscribers: map[string][]topics.Subscription{}, routes: map[routing.Key][]RouteRecord{}, groups: map[AddGroup]bool{}}
+		subscribers: map[string][]topics.Subscription{}, routes: map[routing.Key][]RouteRecord{}, groups: map[AddGroup]earlierGroup{}}
 	for _, c := range slices.Backward(changes) {
 		if c.Kind == KindCommitRestore {
 			return Batch{}, refusef(ErrNoRevert, "a backup was restored at index %d, which cleared the history; "+
@@ -84,9 +84,14 @@ type revertPlan struct {
 	topics      map[string]bool // whether the topic existed
 	links       map[linkKey]LinkChange
 	subscribers map[string][]topics.Subscription // subscriptions of destroyed topics
-	groups      map[AddGroup]bool                // whether the group existed
+	groups      map[AddGroup]earlierGroup
 	routes      map[routing.Key][]RouteRecord
 	meids       map[string]string
+}
+
+type earlierGroup struct {
+	existed  bool
+	prefetch int
 }
 
 type linkKey struct {
@@ -117,8 +122,11 @@ func (p *revertPlan) undo(c *Change) {
 	}
 	for _, s := range slices.Backward(c.Subscriptions) {
 		if s.Group {
-			p.groups[AddGroup{Topic: s.Topic, Name: s.Identity.Name}] = !s.Made
+			p.groups[AddGroup{Topic: s.Topic, Name: s.Identity.Name}] = earlierGroup{existed: !s.Made, prefetch: s.Prefetch}
 		}
+	}
+	for _, change := range c.Prefetches {
+		p.groups[AddGroup{Topic: change.Topic, Name: change.Group}] = earlierGroup{existed: true, prefetch: change.Was}
 	}
 	for i := range c.Routes {
 		if r := &c.Routes[i]; !r.Derived {
@@ -169,17 +177,20 @@ func (p *revertPlan) ops() ([]Op, error) {
 	return ops, nil
 }
 
-// groupOps returns the DropGroup ops and the AddGroup ops of the revert.
+// groupOps returns the DropGroup ops of the revert, and its ops that add groups or set their prefetch.
 func (p *revertPlan) groupOps() (drops, adds []Op) {
 	groups := slices.SortedFunc(maps.Keys(p.groups), func(a, b AddGroup) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name))
 	})
 	for _, g := range groups {
-		switch was, is := p.groups[g], p.view.Graph.HasGroup(g.Topic, g.Name); {
-		case is && !was:
+		was := p.groups[g]
+		exists := p.view.Graph.HasGroup(g.Topic, g.Name)
+		unchanged := exists && p.view.Graph.Prefetch(g.Topic, g.Name) == was.prefetch
+		switch {
+		case exists && !was.existed:
 			drops = append(drops, DropGroup(g))
-		case was && !is:
-			adds = append(adds, g)
+		case was.existed && !unchanged:
+			adds = append(adds, SetGroup{Topic: g.Topic, Name: g.Name, Prefetch: was.prefetch}.For(p.view))
 		}
 	}
 	return drops, adds

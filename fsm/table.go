@@ -64,6 +64,7 @@ const (
 	KindKeepAccess
 	KindAddGroup
 	KindDropGroup
+	KindSetGroup
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -98,6 +99,7 @@ var commands = [...]spec{
 		text: "take over the subscription %s", subject: of(TakeOver.subject)},
 	KindUnsubscribe: {name: "unsubscribe", decode: read[Unsubscribe], since: 1, origin: OriginClient, content: true},
 	KindAddGroup:    {name: "queue_group", decode: read[AddGroup], since: Version10, origin: OriginClient, content: true},
+	KindSetGroup:    {name: "queue_group", decode: read[SetGroup], since: Version11, origin: OriginClient, content: true},
 	KindDropGroup:   {name: "queue_group_gone", decode: read[DropGroup], since: Version10, origin: OriginClient, content: true},
 	KindReap:        {name: "reap", decode: read[Reap], since: 1, origin: OriginNode, history: true, text: "found dead"},
 	KindBatch:       {name: "apply", since: 1, origin: OriginClient, content: true}, // see decodeBatch
@@ -139,7 +141,7 @@ var commands = [...]spec{
 		content: true, alone: true, text: "restore a backup",
 		needs: of(func(o CommitRestore) uint32 {
 			return max(versionIf(o.Access || o.By != nil, Version5), versionIf(o.Replace || o.Copy, Version7),
-				versionIf(o.Groups, Version10))
+				versionIf(o.Groups, Version10), versionIf(o.Version11, Version11))
 		})},
 	KindKeepAccess: {name: "access_kept", decode: read[KeepAccess], since: Version8, origin: OriginNode, history: true,
 		text: "use the tokens and grants that a restored node has kept"},
@@ -170,7 +172,9 @@ var commands = [...]spec{
 
 	KindSetPolicy: {name: "policy", decode: read[SetPolicy], since: Version6, origin: OriginClient, content: true,
 		text: "set policy %s", subject: of(func(o SetPolicy) string { return o.Policy.String() }),
-		needs: of(func(o SetPolicy) uint32 { return versionIf(o.Policy.Retry != 0, Version7) })},
+		needs: of(func(o SetPolicy) uint32 {
+			return max(versionIf(o.Policy.Retry != 0, Version7), versionIf(o.Policy.Receipts, Version11))
+		})},
 	KindDropPolicy: {name: "policy_gone", decode: read[DropPolicy], since: Version6, origin: OriginClient, content: true,
 		text: "remove policy %s", subject: of(func(o DropPolicy) string { return o.Pattern })},
 }

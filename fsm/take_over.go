@@ -20,8 +20,7 @@ func (o TakeOver) subject() string {
 }
 
 func (o TakeOver) apply(d *draft) (Result, error) {
-	s := o.Subscription
-	s.Group = "" // only AddGroup declares one
+	s := withoutGroup(o.Subscription)
 	old := d.Graph.FindSubscription(o.Topic, s.Identity)
 	asFound := old != nil && old.Group == "" && old.Serial == s.Serial && old.TakenOver == s.TakenOver
 	if !asFound || !d.samePrincipal(old.Owner, s.Owner) || !d.mayReceive(o.Topic, &s) {

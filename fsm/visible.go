@@ -59,6 +59,7 @@ func (v *View) VisibleChange(p *access.Permissions, c *Change) *Change {
 	out.Subscriptions = filter(c.Subscriptions, func(s *SubscriptionChange) bool {
 		return p.Allows(access.See, s.Topic)
 	})
+	out.Prefetches = filter(c.Prefetches, func(c *PrefetchChange) bool { return p.Allows(access.See, c.Topic) })
 	out.Links = filter(c.Links, func(l *LinkChange) bool {
 		if target := l.Target(); target.Remote != nil {
 			return p.Allows(access.See, l.From) && v.SeesTarget(p, target)

@@ -54,6 +54,9 @@ func hashSubscription(t *Topic, s *Subscription) Digest {
 		if s.Group != "" { // other subscriptions have the same digest as in older releases
 			w.Text(s.Group)
 		}
+		if s.Prefetch != 0 { // and so do groups without a prefetch
+			w.Uint(uint64(s.Prefetch))
+		}
 	})
 }
 

@@ -12,6 +12,15 @@ func (g *Graph) HasGroup(topic, name string) bool {
 	return s != nil && s.Group != ""
 }
 
+// Prefetch returns the prefetch of a durable queue group, or 0 if it has none or does not exist.
+func (g *Graph) Prefetch(topic, name string) int {
+	s := g.FindSubscription(topic, GroupIdentity(name))
+	if s == nil {
+		return 0
+	}
+	return s.Prefetch
+}
+
 // Groups returns the names of the topic's durable queue groups, in order of declaration.
 func (t *Topic) Groups() (names []string) {
 	for i := range t.Subscriptions {

@@ -11,7 +11,7 @@ import (
 	"floe/topics/subject"
 	"floe/transport/clients"
 	"floe/transport/http/api"
-	"floe/transport/http/internal/plan"
+	"floe/transport/http/internal/apply"
 )
 
 // groupService serves the durable queue groups.
@@ -53,10 +53,10 @@ func (s *groupService) list(ctx context.Context, v *fsm.View, q query) (api.Grou
 	out := api.Groups{Groups: []api.Group{}, Missing: missing}
 	for _, topic := range names {
 		for _, name := range slices.Sorted(slices.Values(v.Graph.Topic(topic).Groups())) {
-			serial := v.Graph.FindSubscription(topic, topics.GroupIdentity(name)).Serial
-			c := counters[clients.ID{Kind: clients.Group, Number: serial}.String()]
-			out.Groups = append(out.Groups, api.Group{Topic: topic, Name: name, Workers: s.workers.of(topic, name),
-				Backlog: c.Backlog, OldestSeconds: c.OldestSeconds})
+			group := v.Graph.FindSubscription(topic, topics.GroupIdentity(name))
+			c := counters[clients.ID{Kind: clients.Group, Number: group.Serial}.String()]
+			out.Groups = append(out.Groups, api.Group{Topic: topic, Name: name, Prefetch: group.Prefetch,
+				Workers: s.workers.of(topic, name), Backlog: c.Backlog, OldestSeconds: c.OldestSeconds})
 		}
 	}
 	return out, nil
@@ -92,22 +92,49 @@ func (s *groupService) counters(ctx context.Context, names []string) (map[string
 	}
 }
 
+// addOp returns the op for a request, and the state that it is meant for.
+func (s *groupService) addOp(ctx context.Context, req api.NewGroup) (fsm.Op, *fsm.View, error) {
+	if req.Prefetch == nil {
+		return fsm.AddGroup{Topic: req.Topic, Name: req.Name}, s.replica.View(), nil
+	}
+	op := fsm.SetGroup{Topic: req.Topic, Name: req.Name, Prefetch: *req.Prefetch}
+	if err := op.Check(); err != nil {
+		return nil, nil, err
+	}
+	v, err := s.replica.Read(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	return op.For(v), v, nil
+}
+
 func (s *groupService) planAdd(ctx context.Context, _ *http.Request, req api.NewGroup) (api.Plan, error) {
-	return s.planner.preview(ctx, fsm.AddGroup(req))
+	op, _, err := s.addOp(ctx, req)
+	if err != nil {
+		return api.Plan{}, err
+	}
+	out, err := s.planner.preview(ctx, op)
+	return out, apply.ExplainGroupPattern(err, req.Topic)
 }
 
 func (s *groupService) add(ctx context.Context, r *http.Request, req api.NewGroup) (api.Done, error) {
-	before := s.replica.View().Version
-	result, err := s.replica.propose(ctx, r, fsm.AddGroup(req))
-	switch {
-	case err != nil:
+	op, before, err := s.addOp(ctx, req)
+	if err != nil {
 		return api.Done{}, err
-	case result.Count == 0:
+	}
+	result, err := s.replica.propose(ctx, r, op)
+	if err != nil {
+		return api.Done{}, apply.ExplainGroupPattern(err, req.Topic)
+	}
+	if result.Count == 0 {
 		return api.Done{Message: fmt.Sprintf("topic %q already has group %q", req.Topic, req.Name)}, nil
 	}
 	message := fmt.Sprintf("added group %q to topic %q", req.Name, req.Topic)
-	if before < fsm.Version10 {
-		message += "; " + plan.RaiseWarning
+	if req.Prefetch != nil && before.Graph.HasGroup(req.Topic, req.Name) {
+		message = fmt.Sprintf("set the prefetch of group %q of topic %q to %d", req.Name, req.Topic, *req.Prefetch)
+	}
+	if warning := fsm.RaiseWarning(before.Version, fsm.MinVersion(op)); warning != "" {
+		message += "; " + warning
 	}
 	return api.Done{Message: message}, nil
 }

@@ -120,10 +120,15 @@ func graphChanges(v *fsm.View, c *fsm.Change) []api.Change {
 			op = "subscribe"
 		}
 		change := api.Change{Op: op, From: s.Topic, To: identityText(s.Identity)}
-		if s.Group {
-			change = plan.GroupChange(op, s.Topic, s.Identity.Name)
+		if s.Group && s.Made {
+			change = plan.GroupAdded(s.Topic, s.Identity.Name, s.Prefetch)
+		} else if s.Group {
+			change = plan.GroupRemoved(s.Topic, s.Identity.Name)
 		}
 		out = append(out, change)
+	}
+	for _, p := range c.Prefetches {
+		out = append(out, plan.PrefetchChanged(p))
 	}
 	return out
 }

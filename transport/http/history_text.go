@@ -79,11 +79,8 @@ func changeText(c *fsm.Change, graph []api.Change) string {
 // stepText returns a human-readable description of one graph change.
 func stepText(g api.Change) string {
 	from, to := script.QuoteTopic(g.From), g.To
-	if g.Group != "" && g.Op == "subscribe" {
-		return fmt.Sprintf("add group %s to %s", g.Group, from)
-	}
 	if g.Group != "" {
-		return fmt.Sprintf("remove group %s from %s", g.Group, from)
+		return groupStepText(g)
 	}
 	switch g.Op {
 	case "link":
@@ -98,6 +95,19 @@ func stepText(g api.Change) string {
 		return fmt.Sprintf("unsubscribe %s from %s", to, from)
 	}
 	return g.Op + " " + from
+}
+
+func groupStepText(g api.Change) string {
+	topic := script.QuoteTopic(g.From)
+	switch {
+	case g.Op == "unsubscribe":
+		return fmt.Sprintf("remove group %s from %s", g.Group, topic)
+	case g.Op == "prefetch":
+		return fmt.Sprintf("prefetch of group %s of %s from %d to %d", g.Group, topic, g.Was, g.Prefetch)
+	case g.Prefetch != 0:
+		return fmt.Sprintf("add group %s to %s with prefetch %d", g.Group, topic, g.Prefetch)
+	}
+	return fmt.Sprintf("add group %s to %s", g.Group, topic)
 }
 
 func memberText(m fsm.ServerChange) string {

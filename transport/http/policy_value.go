@@ -16,17 +16,19 @@ func PolicyToAPI(p fsm.Policy) api.Policy {
 		KeepSeconds:   p.Keep.Seconds(),
 		MaxAgeSeconds: p.MaxAge.Seconds(),
 		RetrySeconds:  p.Retry.Seconds(),
+		Receipts:      p.Receipts,
 	}
 }
 
 // PolicyFromAPI reverses [PolicyToAPI]. It does not check the policy.
 func PolicyFromAPI(p api.Policy) fsm.Policy {
 	return fsm.Policy{
-		Pattern: p.Pattern,
-		Durable: p.Durable,
-		Keep:    policyDuration(p.KeepSeconds),
-		MaxAge:  policyDuration(p.MaxAgeSeconds),
-		Retry:   policyDuration(p.RetrySeconds),
+		Pattern:  p.Pattern,
+		Durable:  p.Durable,
+		Keep:     policyDuration(p.KeepSeconds),
+		MaxAge:   policyDuration(p.MaxAgeSeconds),
+		Retry:    policyDuration(p.RetrySeconds),
+		Receipts: p.Receipts,
 	}
 }
 

@@ -152,6 +152,7 @@ func topicSubscribers(out []api.Subscriber, v *fsm.View, t *topics.Topic, figure
 			Topic:    t.Name,
 			Identity: identityText(sub.Identity),
 			Group:    sub.Group,
+			Prefetch: sub.Prefetch,
 			Proxy:    proxyText(sub.Proxy),
 			QoS:      qosValues(sub.QoS),
 			Serial:   sub.Serial,

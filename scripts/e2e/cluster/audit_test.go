@@ -85,6 +85,7 @@ var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindSetPolicy:       {`http.*: set policy a.> --durable$`},
 	fsm.KindDropPolicy:      {`http.*: remove policy a.>$`},
 	fsm.KindAddGroup:        {`http.*: add group billing to A$`},
+	fsm.KindSetGroup:        {`http.*: prefetch of group billing of A from 0 to 2$`},
 	fsm.KindDropGroup:       {`http.*: remove group billing from A$`},
 	fsm.KindDropToken:       {`http.*: remove token \\".*\\"$`},
 
@@ -191,6 +192,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].Must("policy", "set", "A", "--durable")
 	harness.SubscribeProxy(t, c.Nodes[1], "A", "cat/nobody:tcp -h "+c.Nodes[1].IP+" -p 8 -t 2000", nil)
 	c.Nodes[0].Must("group", "add", "A", "billing")
+	c.Nodes[0].Must("group", "add", "A", "billing", "--prefetch", "2")
 	c.Nodes[1].Must("group", "remove", "A", "billing")
 	c.Nodes[2].Must("unsubscribe", "A", "cat/nobody")
 	changeOverIce(t, c.Nodes[1])

@@ -11,7 +11,7 @@ import (
 type Policy struct {
 	// Pattern is absent in a topic's policy, which combines all that match it.
 	Pattern string `json:"pattern,omitempty"`
-	// Durable selects at-least-once delivery to Ice subscribers and links.
+	// Durable selects at-least-once delivery to queue groups, Ice subscribers and links.
 	Durable bool `json:"durable"`
 	// KeepSeconds is how long an unreachable subscriber of a durable topic is kept. In a request, 0 means an hour.
 	KeepSeconds float64 `json:"keep_seconds,omitempty"`
@@ -19,6 +19,8 @@ type Policy struct {
 	MaxAgeSeconds float64 `json:"max_age_seconds,omitempty"`
 	// RetrySeconds, unless 0, is how long an event that a subscriber fails on is repeated before it is set aside.
 	RetrySeconds float64 `json:"retry_seconds,omitempty"`
+	// Receipts makes floe answer each NATS request to the topic itself, once the event is on disk. It needs Durable.
+	Receipts bool `json:"receipts,omitempty"`
 }
 
 var daysOrWeeks = regexp.MustCompile(`^(\d{1,5}(?:\.\d+)?) ?(d|days?|w|weeks?)(\d.*)?$`)

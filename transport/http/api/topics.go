@@ -80,6 +80,8 @@ type Subscriber struct {
 	Link bool `json:"link"`
 	// Group is the name of the durable queue group that the entry stands for. Its identity is group/NAME.
 	Group string `json:"group,omitempty"`
+	// Prefetch is the group's prefetch, if it has one.
+	Prefetch int `json:"prefetch,omitempty"`
 	// Proxy is the subscriber's Ice proxy, in string form.
 	Proxy string            `json:"proxy,omitempty"`
 	QoS   map[string]string `json:"qos,omitempty"`
@@ -158,15 +160,17 @@ type Applied struct {
 // Change is a single change to the graph.
 type Change struct {
 	// Op is create, destroy, link, cost or unlink. For a queue group, and in the history for an Ice subscriber, it
-	// is subscribe or unsubscribe, and To is the identity.
+	// is subscribe or unsubscribe, and To is the identity. It is prefetch if only that setting of a group changes.
 	Op   string `json:"op"`
 	From string `json:"from"`
 	To   string `json:"to,omitempty"`
 	Cost int32  `json:"cost,omitempty"`
-	// Was is the previous cost, if Op is cost.
+	// Was is the previous cost if Op is cost, and the previous prefetch if Op is prefetch.
 	Was int32 `json:"was,omitempty"`
-	// Group is the name of the durable queue group that is added or removed.
+	// Group is the name of the durable queue group that is added, changed or removed.
 	Group string `json:"group,omitempty"`
+	// Prefetch is the prefetch of the group that is added or changed, or 0 for none.
+	Prefetch int `json:"prefetch,omitempty"`
 }
 
 // Cluster is another floe cluster.

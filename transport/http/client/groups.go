@@ -16,10 +16,20 @@ func (c *Client) Groups(ctx context.Context, topics ...string) (api.Groups, erro
 // AddGroup declares a durable queue group on a durable topic, unless the group exists. A cluster's first group raises the
 // cluster version to 10.
 func (c *Client) AddGroup(ctx context.Context, topic, name string) error {
-	if err := checkText(topic, name); err != nil {
+	return c.addGroup(ctx, api.NewGroup{Topic: topic, Name: name})
+}
+
+// SetGroup is like [Client.AddGroup], but also sets the group's prefetch; 0 removes it. An existing group keeps its backlog.
+// A cluster's first prefetch raises the cluster version to 11.
+func (c *Client) SetGroup(ctx context.Context, topic, name string, prefetch int) error {
+	return c.addGroup(ctx, api.NewGroup{Topic: topic, Name: name, Prefetch: &prefetch})
+}
+
+func (c *Client) addGroup(ctx context.Context, g api.NewGroup) error {
+	if err := checkText(g.Topic, g.Name); err != nil {
 		return err
 	}
-	_, err := change[api.Done](ctx, c, http.MethodPost, "/v1/groups", nil, api.NewGroup{Topic: topic, Name: name})
+	_, err := change[api.Done](ctx, c, http.MethodPost, "/v1/groups", nil, g)
 	return err
 }
 

@@ -9,7 +9,7 @@ import { plain, plural } from './dom.js';
  * @typedef {{events: number, durable?: boolean, uncounted_nodes?: string[]}} Discarded
  * @typedef {{topic: string, subscribers?: string[], links?: string[], connected?: number, discarded?: Discarded}} Loss
  * @typedef {{losses?: Loss[], warnings?: string[]}} Plan
- * @typedef {{op: string, from: string, to: string, group?: string}} Change
+ * @typedef {{op: string, from: string, to: string, group?: string, prefetch?: number, was?: number}} Change
  */
 
 /**
@@ -31,11 +31,15 @@ export function consequences(plan) {
 }
 
 /**
- * Describes a queue group that is added or removed.
+ * Describes a queue group that is added, changed or removed.
  * @param {Change} c
  */
-export const groupLine = (c) =>
-  `${c.op === 'subscribe' ? '+' : '−'} queue group “${plain(c.group ?? '')}” of “${plain(c.from)}”`;
+export function groupLine(c) {
+  const group = `queue group “${plain(c.group ?? '')}” of “${plain(c.from)}”`;
+  if (c.op === 'unsubscribe') return `− ${group}`;
+  if (c.op === 'prefetch') return `+ ${group}, prefetch ${c.prefetch ?? 'none'} instead of ${c.was ?? 'none'}`;
+  return c.prefetch ? `+ ${group}, prefetch ${c.prefetch}` : `+ ${group}`;
+}
 
 /**
  * Asks a question about a DELETE request, and shows its plan. It throws if the node refuses the plan.

@@ -63,7 +63,7 @@ export function offer(index) {
 function graph(all) {
   const link = (c) => `“${plain(c.from)}” to “${plain(c.to)}”`;
   return all.map((c) => {
-    if (c.group) return [c.op === 'subscribe' ? 'ins' : 'del', groupLine(c)];
+    if (c.group) return [c.op === 'unsubscribe' ? 'del' : 'ins', groupLine(c)];
     switch (c.op) {
       case 'create': return ['ins', `+ topic “${plain(c.from)}”`];
       case 'destroy': return ['del', `− topic “${plain(c.from)}”`];

@@ -231,6 +231,7 @@ function subscriber(s, client, node) {
   const qos = Object.entries(s.qos ?? {});
   return el('div', { class: 'item' },
     el('p', {}, called(s.group ?? s.identity), el('span', { class: 'tag' }, s.group ? 'queue group' : 'Ice')),
+    s.prefetch ? el('p', { class: 'note' }, `Prefetch: ${whole(s.prefetch)} for each worker`) : null,
     s.proxy ? el('p', { class: 'note' }, called(s.proxy)) : null,
     qos.length ? el('p', { class: 'note' }, 'QoS: ', qos.map(([k, v]) => plain(k) + '=' + plain(v)).join(', ')) : null,
     client && !client.counters_hidden ? el('p', { class: 'note' }, `${whole(client.delivered)} delivered by all nodes, backlog ${whole(client.backlog)}`) : null,
@@ -256,5 +257,6 @@ function policyNote(p) {
   return el('p', { class: 'note' },
     p.durable ? `Durable: delivered at least once to Ice subscribers, declared queue groups and links, but not to other NATS or HTTP subscribers. An unreachable Ice subscriber is kept for ${time(p.keep_seconds)}. ` : '',
     p.retry_seconds ? `A failed event is repeated for ${time(p.retry_seconds)}, and then set aside. ` : '',
+    p.receipts ? 'floe answers each NATS request with a receipt. ' : '',
     p.max_age_seconds ? `Events expire after ${time(p.max_age_seconds)}.` : '');
 }

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
 
 	"floe/fsm"
 	"floe/topics"
@@ -17,23 +20,23 @@ import (
 type desiredGroups struct {
 	groups []desiredGroup
 	// namedGroups is nil if no command is about groups, so that none is pruned.
-	namedGroups map[fsm.AddGroup]bool
+	namedGroups map[fsm.AddGroup]desiredGroup
 }
 
 type desiredGroup struct {
-	fsm.AddGroup
+	fsm.SetGroup
 	place
 }
 
 func (d *desiredGroups) addGroup(at place, args []string) error {
 	if d.namedGroups == nil {
-		d.namedGroups = map[fsm.AddGroup]bool{}
+		d.namedGroups = map[fsm.AddGroup]desiredGroup{}
 	}
 	if slices.Equal(args, []string{"none"}) {
 		return nil
 	}
-	if len(args) != 3 || args[0] != "add" {
-		return errors.New("expected group add TOPIC NAME, or group none" + commentHint(args...))
+	if len(args) < 3 || args[0] != "add" {
+		return errors.New("expected group add TOPIC NAME [--prefetch N], or group none" + commentHint(args...))
 	}
 	instance, topic, err := script.TopicWord(args[1])
 	if err != nil {
@@ -45,28 +48,54 @@ func (d *desiredGroups) addGroup(at place, args []string) error {
 	if err := topics.CheckName(topic); err != nil {
 		return err
 	}
-	if err := fsm.CheckGroupName(args[2]); err != nil {
+	op := fsm.SetGroup{Topic: topic, Name: args[2]}
+	err = parseFlags(args[3:], func(f *pflag.FlagSet) { f.IntVar(&op.Prefetch, "prefetch", 0, "") })
+	if err != nil {
 		return err
 	}
-	if op := (fsm.AddGroup{Topic: topic, Name: args[2]}); !d.namedGroups[op] {
-		d.namedGroups[op] = true
-		d.groups = append(d.groups, desiredGroup{op, at})
+	if err := op.Check(); err != nil {
+		return err
+	}
+	return d.declareGroup(desiredGroup{op, at})
+}
+
+// declareGroup adds a group, unless that would repeat or contradict an earlier command.
+func (d *desiredGroups) declareGroup(g desiredGroup) error {
+	key := fsm.AddGroup{Topic: g.Topic, Name: g.Name}
+	old, twice := d.namedGroups[key]
+	if twice && old.Prefetch != g.Prefetch {
+		return fmt.Errorf("group %q has another prefetch on %s", g.Name, old.place)
+	}
+	if !twice {
+		d.namedGroups[key] = g
+		d.groups = append(d.groups, g)
 	}
 	return nil
 }
 
-// addGroups plans the missing groups, after all topics. Like a link, a group keeps its topic from being pruned.
+// ExplainGroupPattern returns err, the result of declaring a group. If the topic is missing and its name is a pattern, the
+// error says that a group takes none.
+func ExplainGroupPattern(err error, topic string) error {
+	isWildcard := func(part string) bool { return part == "*" || part == ">" }
+	if !errors.Is(err, topics.ErrNoTopic) || !slices.ContainsFunc(strings.Split(topic, "."), isWildcard) {
+		return err
+	}
+	return &topics.Error{Kind: topics.ErrNoTopic, Name: topic, Detail: "a group takes no pattern; add it to each topic by name"}
+}
+
+// addGroups plans the missing groups and the prefetches that differ, after all topics. Like a link, a group keeps its topic
+// from being pruned.
 func (g *graphPlan) addGroups() error {
 	for _, want := range g.desired.groups {
 		if err := g.permissions.Check(access.See, want.Topic); err != nil {
 			return err
 		}
 		if !g.named[want.Topic] && g.view.Graph.ID(want.Topic) == 0 {
-			return want.error(&topics.Error{Kind: topics.ErrNoTopic, Name: want.Topic})
+			return want.error(ExplainGroupPattern(&topics.Error{Kind: topics.ErrNoTopic, Name: want.Topic}, want.Topic))
 		}
 		g.named[want.Topic] = true
-		if !g.view.Graph.HasGroup(want.Topic, want.Name) {
-			g.step(plan.GroupChange("subscribe", want.Topic, want.Name), want.AddGroup)
+		if !g.view.Graph.HasGroup(want.Topic, want.Name) || g.view.Graph.Prefetch(want.Topic, want.Name) != want.Prefetch {
+			g.step(plan.GroupSet(g.view, want.SetGroup), want.For(g.view))
 		}
 	}
 	return nil
@@ -81,9 +110,10 @@ func (g *graphPlan) dropGroups() {
 	slices.Sort(names)
 	for _, topic := range names {
 		for _, name := range g.view.Graph.Topic(topic).Groups() {
-			unnamed := g.desired.namedGroups != nil && !g.desired.namedGroups[fsm.AddGroup{Topic: topic, Name: name}]
+			_, named := g.desired.namedGroups[fsm.AddGroup{Topic: topic, Name: name}]
+			unnamed := g.desired.namedGroups != nil && !named
 			if g.destroyed[topic] || unnamed && g.permissions.Allows(access.Manage, topic) && g.prunes(kindGroups, topic) {
-				g.step(plan.GroupChange("unsubscribe", topic, name), fsm.DropGroup{Topic: topic, Name: name})
+				g.step(plan.GroupRemoved(topic, name), fsm.DropGroup{Topic: topic, Name: name})
 			}
 		}
 	}
@@ -94,7 +124,11 @@ func exportGroups(v *fsm.View) []api.File {
 	var text []byte
 	for t := range v.Graph.All() {
 		for _, name := range slices.Sorted(slices.Values(t.Groups())) {
-			text = fmt.Appendf(text, "group add %s %s\n", script.QuoteTopic(t.Name), quoteWord(name))
+			text = fmt.Appendf(text, "group add %s %s", script.QuoteTopic(t.Name), quoteWord(name))
+			if prefetch := v.Graph.Prefetch(t.Name, name); prefetch != 0 {
+				text = fmt.Appendf(text, " --prefetch %d", prefetch)
+			}
+			text = append(text, '\n')
 		}
 	}
 	if text == nil {

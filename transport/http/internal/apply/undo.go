@@ -235,7 +235,7 @@ func parseUndo(text string) (*undoFile, error) {
 		case fsm.StageRoutes:
 			u.routes = append(u.routes, o.Blocks...)
 			continue
-		case fsm.CreateTopic, fsm.DestroyTopic, fsm.Link, fsm.Unlink, fsm.Subscribe, fsm.AddGroup, fsm.DropGroup:
+		case fsm.CreateTopic, fsm.DestroyTopic, fsm.Link, fsm.Unlink, fsm.Subscribe, fsm.AddGroup, fsm.SetGroup, fsm.DropGroup:
 		default:
 			if !isSetting(o) {
 				return nil, lineError(line, "an undo file cannot hold this kind of change")

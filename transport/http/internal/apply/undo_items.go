@@ -30,6 +30,8 @@ func undoItems(v *fsm.View, op fsm.Op) []undoItem {
 		return []undoItem{linkItem(v, o.From, targetOfLink(v, o), fmt.Sprint(o.Cost))}
 	case fsm.Unlink:
 		return []undoItem{linkItem(v, o.From, o.Target, "")}
+	case fsm.SetGroup:
+		return []undoItem{prefetchItem(v, o)}
 	case fsm.SetPolicy:
 		return []undoItem{policyItem(v, o.Policy.Pattern, o.Policy.String())}
 	case fsm.DropPolicy:
@@ -59,6 +61,14 @@ func linkItem(v *fsm.View, from string, target topics.Identity, restored string)
 	item := undoItem{name: fmt.Sprintf("the link from %+q to %+q", from, to), restored: restored}
 	if l := v.Graph.FindLink(from, target); l != nil {
 		item.current = fmt.Sprint(l.Cost)
+	}
+	return item
+}
+
+func prefetchItem(v *fsm.View, o fsm.SetGroup) undoItem {
+	item := undoItem{name: fmt.Sprintf("the group %+q of %+q", o.Name, o.Topic), restored: fmt.Sprint(o.Prefetch)}
+	if v.Graph.HasGroup(o.Topic, o.Name) {
+		item.current = fmt.Sprint(v.Graph.Prefetch(o.Topic, o.Name))
 	}
 	return item
 }

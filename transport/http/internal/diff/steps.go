@@ -29,9 +29,11 @@ func Steps(v *fsm.View, ops ...fsm.Op) []api.Change {
 		case fsm.Unsubscribe:
 			steps = append(steps, api.Change{Op: "unsubscribe", From: o.Topic, To: proto.Identity(o.Identity).String()})
 		case fsm.AddGroup:
-			steps = append(steps, plan.GroupChange("subscribe", o.Topic, o.Name))
+			steps = append(steps, plan.GroupAdded(o.Topic, o.Name, 0))
+		case fsm.SetGroup:
+			steps = append(steps, plan.GroupSet(v, o))
 		case fsm.DropGroup:
-			steps = append(steps, plan.GroupChange("unsubscribe", o.Topic, o.Name))
+			steps = append(steps, plan.GroupRemoved(o.Topic, o.Name))
 		case fsm.Batch:
 			steps = append(steps, Steps(v, o.Ops...)...)
 		}

@@ -74,6 +74,10 @@ func (t Transition) policyWarnings() (all []string) {
 			all = append(all, "this ends --retry for "+is.Pattern+"; an event is now dropped if an Ice subscriber throws an exception, "+
 				"and repeated without end if a queue group's workers keep failing on it")
 		}
+		if was.Receipts && !is.Receipts {
+			all = append(all, "this ends --receipts for "+is.Pattern+"; a publisher that waits for a receipt, as js.Publish does, "+
+				"now gets an error although its event may be stored")
+		}
 	}
 	return all
 }

@@ -45,11 +45,11 @@ func (t Transition) Changes() []api.Change {
 		was, is := t.After.Graph.Difference(t.Before.Graph, name)
 		if was != nil {
 			links = append(links, t.removedLinks(was)...)
-			links = append(links, groupsMissingFrom(t.After, was, "unsubscribe")...)
+			links = append(links, t.removedGroups(was)...)
 		}
 		if is != nil {
 			links = append(links, t.setLinks(is)...)
-			links = append(links, groupsMissingFrom(t.Before, is, "subscribe")...)
+			links = append(links, t.setGroups(is)...)
 		}
 		switch {
 		case was == nil && is != nil:
@@ -59,24 +59,6 @@ func (t Transition) Changes() []api.Change {
 		}
 	}
 	return append(append(created, links...), destroyed...)
-}
-
-// groupsMissingFrom returns a change with the given Op for each of a topic's queue groups that another state lacks.
-func groupsMissingFrom(other *fsm.View, t *topics.Topic, op string) (all []api.Change) {
-	for _, s := range t.Subscriptions {
-		if s.Group == "" {
-			continue
-		}
-		if same := other.Graph.FindSubscription(t.Name, s.Identity); same == nil || same.Serial != s.Serial || same.Group == "" {
-			all = append(all, GroupChange(op, t.Name, s.Group))
-		}
-	}
-	return all
-}
-
-// GroupChange returns the change of a durable queue group. op is subscribe or unsubscribe.
-func GroupChange(op, topic, name string) api.Change {
-	return api.Change{Op: op, From: topic, To: topics.GroupCategory + "/" + name, Group: name}
 }
 
 // removedLinks omits the links to an external IceStorm, which are listed as losses.

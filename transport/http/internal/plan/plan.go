@@ -15,9 +15,6 @@ import (
 	"floe/transport/http/api"
 )
 
-// RaiseWarning is the warning for a change that brings a cluster its first durable queue group.
-const RaiseWarning = "this raises the cluster version to 10, which queue groups need; no node can then go back to v0.9.0"
-
 // Transition is a change of the state. Only Before and After are required.
 type Transition struct {
 	// Before and After are complete states.
@@ -49,9 +46,9 @@ func (t Transition) Plan(ctx context.Context) api.Plan {
 // Harm is like Plan, but omits Changes.
 func (t Transition) Harm(ctx context.Context) api.Plan {
 	p := api.Plan{Losses: t.Losses(ctx), AtRisk: t.atRisk(ctx)}
-	p.RaisesVersion = t.Before.Version < fsm.Version10 && t.After.Version >= fsm.Version10
-	if p.RaisesVersion {
-		p.Warnings = append(p.Warnings, RaiseWarning)
+	if warning := fsm.RaiseWarning(t.Before.Version, t.After.Version); warning != "" {
+		p.RaisesVersion = true
+		p.Warnings = append(p.Warnings, warning)
 	}
 	if ctx.Err() != nil {
 		p.Warnings = append(p.Warnings, "there was no time to count all queued events; try a longer --timeout")

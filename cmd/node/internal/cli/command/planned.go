@@ -164,7 +164,12 @@ func ChangeText(c api.Change) string {
 	case "link":
 		return fmt.Sprintf("+ %s to %s with cost %d", c.From, c.To, c.Cost)
 	case "subscribe":
+		if c.Prefetch != 0 {
+			return fmt.Sprintf("+ %s of %s with prefetch %d", subscriber, c.From, c.Prefetch)
+		}
 		return "+ " + subscriber + " of " + c.From
+	case "prefetch":
+		return fmt.Sprintf("~ %s of %s with prefetch %d, was %d", subscriber, c.From, c.Prefetch, c.Was)
 	case "unsubscribe":
 		return "- " + subscriber + " of " + c.From
 	case "cost":

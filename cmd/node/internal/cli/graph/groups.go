@@ -3,10 +3,18 @@ package graph
 import (
 	"context"
 	"errors"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
+
+	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -22,10 +30,21 @@ these workers acknowledges it, even while no worker is connected.`,
 		{Name: "add", Parent: "group", Args: "TOPIC NAME", Min: 2, Max: 2, Topic: command.FirstArg,
 			Short: "declare a durable queue group",
 			Long: `Declare a durable queue group on a durable topic. Its workers must acknowledge each
-event, so deploy that first. If the group exists, nothing changes. The first group
-raises the cluster version to 10, after which no node can go back to v0.9.0.`,
-			Flags:   command.AddPlanFlags,
-			Example: "floe group add orders.new billing",
+event, so deploy that first. TOPIC is a name, not a pattern. If the group exists,
+nothing changes, except that --prefetch sets its prefetch and keeps its backlog.
+
+A prefetch spreads slow jobs over all workers: each node then sends at most N
+unanswered events for each worker, instead of 256 in all.
+
+The first group raises the cluster version to 10, after which no node can go back
+to v0.9.0. The first prefetch raises it to 11, which rules out v0.10.0 too.`,
+			Flags: func(f *pflag.FlagSet) {
+				command.AddPlanFlags(f)
+				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, math.MinInt32, math.MaxInt32), "prefetch",
+					"allow `N` unanswered events for each worker, from 1 to 256; 0 removes the limit")
+				flagvalue.MarkNotInherited(f, "prefetch")
+			},
+			Example: "floe group add orders.new billing\nfloe group add videos.new encoders --prefetch 1",
 			Run:     runGroupAdd},
 		{Name: "list", Parent: "group", Args: "[TOPIC]", Max: 1, HasJSON: true, HasStale: true, Topic: command.FirstArg,
 			Short:   "list the groups with their workers and backlogs, on all nodes",
@@ -43,7 +62,18 @@ ordinary queue group, which gets each event at most once.`,
 
 func runGroupAdd(ctx context.Context, s *command.Session, c *command.Call) error {
 	add := func(to *client.Client) error { return explainNoGroups(to.AddGroup(ctx, c.Args[0], c.Args[1])) }
-	return s.RunFlow(c, s.RequestFlow(c, add))
+	if !c.Flags.Changed("prefetch") {
+		return s.RunFlow(c, s.RequestFlow(c, add))
+	}
+	op := fsm.SetGroup{Topic: c.Args[0], Name: c.Args[1], Prefetch: int(c.Number("prefetch"))}
+	if err := op.Check(); err != nil {
+		return command.Usagef("%v", err)
+	}
+	set := func(to *client.Client) error {
+		err := to.SetGroup(ctx, op.Topic, op.Name, op.Prefetch)
+		return explainNoGroups(explainUnknownFlag(err, "prefetch"))
+	}
+	return s.RunFlow(c, s.RequestFlow(c, set))
 }
 
 func runGroupRemove(ctx context.Context, s *command.Session, c *command.Call) error {
@@ -61,6 +91,16 @@ func explainNoGroups(err error) error {
 	return err
 }
 
+// explainUnknownFlag replaces the error of a node that lacks the JSON field for a flag of the same name. Such a node has no
+// error kind for that.
+func explainUnknownFlag(err error, name string) error {
+	e, ok := errors.AsType[*api.Error](err)
+	if !ok || e.Kind != api.BadRequest || !strings.Contains(e.Message, "unknown field "+strconv.Quote(name)) {
+		return err
+	}
+	return &api.Error{Kind: api.Version, Message: "the node runs an older release, which has no --" + name + "; upgrade all nodes first"}
+}
+
 func runGroupList(ctx context.Context, s *command.Session, c *command.Call) error {
 	all, err := s.Client.Groups(ctx, c.Args...)
 	if err != nil {
@@ -73,14 +113,30 @@ func runGroupList(ctx context.Context, s *command.Session, c *command.Call) erro
 		if hinted := s.HintIfEmpty(len(all.Groups), "no groups; floe group add TOPIC NAME declares one"); hinted {
 			return
 		}
-		w := s.Columns("TOPIC\tGROUP\tWORKERS\tBACKLOG\tOLDEST")
+		header := "TOPIC\tGROUP\tWORKERS\tBACKLOG\tOLDEST"
+		showsPrefetch := slices.ContainsFunc(all.Groups, func(g api.Group) bool { return g.Prefetch != 0 }) // scripts match the other lines
+		if showsPrefetch {
+			header += "\tPREFETCH"
+		}
+		w := s.Columns(header)
 		for _, g := range all.Groups {
 			oldest := "-"
 			if g.Backlog > 0 {
 				oldest = (time.Duration(g.OldestSeconds) * time.Second).String()
 			}
-			console.Fprintf(w, "%s\t%s\t%d\t%d\t%s\n", g.Topic, g.Name, g.Workers, g.Backlog, oldest)
+			console.Fprintf(w, "%s\t%s\t%d\t%d\t%s", g.Topic, g.Name, g.Workers, g.Backlog, oldest)
+			if showsPrefetch {
+				console.Fprintf(w, "\t%s", prefetchText(g.Prefetch))
+			}
+			console.Fprintf(w, "\n")
 		}
 		_ = w.Flush()
 	})
+}
+
+func prefetchText(prefetch int) string {
+	if prefetch == 0 {
+		return "-"
+	}
+	return strconv.Itoa(prefetch)
 }

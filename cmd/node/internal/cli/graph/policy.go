@@ -27,16 +27,21 @@ func PolicyCommands() []*command.Spec {
 		{Name: "policy", Short: "make topics durable, or limit the age of their events",
 			Long: `Set how the events of topics are delivered. Patterns are those of NATS: * is one
 part of a name between dots, and > is all the rest. They also cover topics that
-are created later. If several match, a topic is durable if any says so, and the
-shortest --max-age and the longest --keep and --retry apply.`,
+are created later. If several match, a topic is durable or has receipts if any
+says so, and the shortest --max-age and the longest --keep and --retry apply.`,
 			Example: "floe policy list"},
 		{Name: "set", Parent: "policy", Args: "PATTERN", Min: 1, Max: 1, HasJSON: true,
 			Short: "add or replace the policy of a pattern",
 			Long: `Add or replace the policy of a pattern. With --durable, a publish is acknowledged
-once it is on the node's disk, and each Ice subscriber and link then gets it at
-least once. Events are not replicated: they wait while their node is down, and
-are lost with its disk. Without --retry, an event is dropped if the subscriber
-throws an exception. Settings that are not given return to their defaults.`,
+once it is on the node's disk, and each queue group, Ice subscriber and link
+then gets it at least once. Events are not replicated: they wait while their node
+is down, and are lost with its disk. Without --retry, an event is dropped if an Ice
+subscriber throws an exception, and repeated without end if a group's workers fail
+on it. Settings that are not given return to their defaults.
+
+With --receipts, floe answers each NATS request to these topics itself, so
+js.Publish works, and no subscriber can reply. The first use raises the cluster
+version to 11, after which no node can go back to v0.10.0.`,
 			Flags: func(f *pflag.FlagSet) {
 				command.AddPlanFlags(f)
 				f.Bool("durable", false, "deliver acknowledged events at least once")
@@ -44,10 +49,11 @@ throws an exception. Settings that are not given return to their defaults.`,
 				never := flagvalue.Duration(0)
 				never.Text = ""
 				f.Var(never, "retry", "with --durable, repeat an event that a subscriber fails on for this long, then set it aside")
+				f.Bool("receipts", false, "with --durable, answer each NATS request once its event is on disk")
 				unlimited := flagvalue.Duration(0)
 				unlimited.Text = ""
 				f.Var(unlimited, "max-age", "drop events that have waited for longer than this")
-				for _, name := range []string{"durable", "keep", "retry", "max-age"} {
+				for _, name := range []string{"durable", "keep", "retry", "receipts", "max-age"} {
 					flagvalue.MarkNotInherited(f, name)
 				}
 			},
@@ -96,7 +102,8 @@ func policyDiff(old, next fsm.Policy) (lines []string) {
 }
 
 func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) error {
-	p := fsm.Policy{Pattern: c.Args[0], Durable: c.Bool("durable"), MaxAge: c.Duration("max-age"), Retry: c.Duration("retry")}
+	p := fsm.Policy{Pattern: c.Args[0], Durable: c.Bool("durable"), MaxAge: c.Duration("max-age"), Retry: c.Duration("retry"),
+		Receipts: c.Bool("receipts")}
 	if c.Flags.Changed("keep") {
 		p.Keep = c.Duration("keep")
 	}
@@ -113,7 +120,7 @@ func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) erro
 	var set api.Policy
 	request := func(to *client.Client) (err error) {
 		set, err = to.SetPolicy(ctx, http.PolicyToAPI(p))
-		return err
+		return explainUnknownFlag(err, "receipts")
 	}
 	if err := s.RunFlow(c, s.RequestFlow(c, request, policyDiff(old, p)...)); err != nil || c.DryRun() {
 		return err
@@ -172,17 +179,29 @@ func runPolicyList(ctx context.Context, s *command.Session, _ *command.Call) err
 		if hinted := s.HintIfEmpty(len(all), "no policies: events are delivered at most once, at any age"); hinted {
 			return
 		}
-		w := s.Columns("PATTERN\tDURABLE\tKEEP\tMAX-AGE\tRETRY\tTOPICS")
+		header := "PATTERN\tDURABLE\tKEEP\tMAX-AGE\tRETRY\tTOPICS"
+		showsReceipts := slices.ContainsFunc(all, func(p api.Policy) bool { return p.Receipts }) // scripts match the other lines
+		if showsReceipts {
+			header += "\tRECEIPTS"
+		}
+		w := s.Columns(header)
 		for _, p := range all {
-			durable := "no"
-			if p.Durable {
-				durable = "yes"
+			console.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d", p.Pattern, yesOrNo(p.Durable), policyTime(p.KeepSeconds),
+				policyTime(p.MaxAgeSeconds), policyTime(p.RetrySeconds), countMatching(topics, p.Pattern))
+			if showsReceipts {
+				console.Fprintf(w, "\t%s", yesOrNo(p.Receipts))
 			}
-			console.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\n", p.Pattern, durable, policyTime(p.KeepSeconds), policyTime(p.MaxAgeSeconds),
-				policyTime(p.RetrySeconds), countMatching(topics, p.Pattern))
+			console.Fprintf(w, "\n")
 		}
 		_ = w.Flush()
 	})
+}
+
+func yesOrNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
 }
 
 func policyTime(seconds float64) string {
