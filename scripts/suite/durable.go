@@ -16,7 +16,8 @@ const durable = "durable"
 
 func (r *run) newDurable() *workload.Durable {
 	d := &workload.Durable{Log: r.log, Records: r.durableLog, Host: r.lab.ClientHost(),
-		Sites: []workload.Site{{Name: lab.HomeSite, Nodes: r.nodes}}}
+		Sites:         []workload.Site{{Name: lab.HomeSite, Nodes: r.nodes}},
+		MixedReleases: r.options.OtherBinary != "" || r.options.FarBinary != ""}
 	if r.federation != nil {
 		d.Sites = r.federation.Sites[:]
 	}

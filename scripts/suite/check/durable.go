@@ -27,6 +27,8 @@ type DurableRecord struct {
 	// Refused is set if a worker called Nak, and Plain if the event had no reply subject.
 	Refused bool `json:"refused,omitempty"`
 	Plain   bool `json:"plain,omitempty"`
+	// Result is set if a worker of the second step got the result of the event.
+	Result bool `json:"result,omitempty"`
 	Span
 }
 
@@ -44,6 +46,8 @@ type DurableSubscriber struct {
 	Crashes bool `json:"crashes"`
 	// Group is set for a durable queue group. It is due the events that were published after its declaration.
 	Group bool `json:"group,omitempty"`
+	// Pipeline is set for a group whose workers publish a result for a second step before they acknowledge an event.
+	Pipeline bool `json:"pipeline,omitempty"`
 }
 
 // DurableRun is the input of [Durable].
@@ -87,13 +91,19 @@ func Durable(run DurableRun, scan func(func(DurableRecord))) EventResult {
 			c.streams[stream{sub.Name, publisher}], all = s, append(all, s)
 		}
 	}
+	pipelines := newPipelineChecker(run.Subscribers, c.Faults)
 	scan(func(r DurableRecord) {
-		if r.Subscriber != "" && !r.Declared {
+		if r.Subscriber == "" || r.Declared {
+			return
+		}
+		pipelines.observe(r)
+		if !r.Result {
 			c.deliver(r)
 		}
 	})
 	for _, s := range all {
 		c.checkMissing(s)
+		pipelines.checkMissing(s)
 	}
 	c.ice.summarize(c.result.Accepted)
 	c.groups.summarize(c.result.Accepted)
@@ -104,6 +114,7 @@ func Durable(run DurableRun, scan func(func(DurableRecord))) EventResult {
 	if len(c.declared) > 0 {
 		c.result.Verdicts = append(c.result.Verdicts, *c.groups.lossless, *c.groups.repeats)
 	}
+	c.result.Verdicts = append(c.result.Verdicts, pipelines.verdicts()...)
 	c.result.LostAfterFaults = c.lost.unexplained
 	return c.result
 }

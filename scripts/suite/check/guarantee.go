@@ -53,6 +53,8 @@ const (
 	DurableOrdered     ID = "durable-ordered"
 	GroupNoLoss        ID = "group-no-loss"
 	GroupRepeats       ID = "group-repeats"
+	GroupGoesOn        ID = "group-goes-on"
+	PipelineNoLoss     ID = "pipeline-no-loss"
 	LinksPath          ID = "links-path"
 	LinksOnce          ID = "links-once"
 	LinksOrdered       ID = "links-ordered"
@@ -197,6 +199,10 @@ var Guarantees = []Guarantee{
 		"An acknowledged event of a durable topic is acknowledged by a worker of each durable queue group, unless a disk is lost"},
 	{GroupRepeats, Delivery, "--workload durable",
 		"A worker's event keeps its id, and is repeated after its acknowledgement only because of a fault"},
+	{GroupGoesOn, Delivery, "--workload durable",
+		"An event that workers keep refusing does not stop their group"},
+	{PipelineNoLoss, Delivery, "--workload durable",
+		"What a worker publishes before it acknowledges an event arrives, unless a disk is lost"},
 	{LinksPath, Delivery, "--workload federation",
 		"Events reach another cluster unchanged, over one link, and only if its cost allows that"},
 	{LinksOnce, Delivery, "--workload federation",

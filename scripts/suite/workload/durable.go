@@ -23,6 +23,8 @@ type Durable struct {
 	Sites        []Site
 	// Host is the address of the subscribers that no network fault affects.
 	Host string
+	// MixedReleases is set if some nodes run another release. The workload then omits what older releases do not promise.
+	MixedReleases bool
 
 	subscribers []*durableSubscriber
 	groups      []*durableGroup
@@ -44,7 +46,7 @@ type durableEvent struct {
 
 type durableState struct {
 	acknowledged bool
-	receivers    uint // a bit for each subscriber and group
+	receivers    uint // a bit for each subscriber, and for the last step of each group
 }
 
 const (
@@ -96,7 +98,7 @@ func (d *Durable) setUpSite(ctx context.Context, site Site) error {
 	if hasVersion7 {
 		policy.RetrySeconds = 600
 	}
-	for _, topic := range append([]string{durableTopic}, sideTopics...) {
+	for _, topic := range append([]string{durableTopic, resultTopic}, sideTopics...) {
 		policy.Pattern = topic
 		if _, err := c.SetPolicy(ctx, policy); err != nil {
 			return err

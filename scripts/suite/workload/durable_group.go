@@ -36,12 +36,14 @@ type durableGroup struct {
 	// declared is set once all nodes know the group.
 	declared atomic.Bool
 	refused  sync.Map // of durableEvent
+	// badSince holds the time at which the second step first refused a result.
+	badSince sync.Map // from durableEvent to time.Time
 }
 
 // addGroup declares a site's group. If the site has nodes of an older release, that waits until they are upgraded.
 func (d *Durable) addGroup(ctx context.Context, site Site) error {
 	g := &durableGroup{workload: d, number: len(d.subscribers) + len(d.groups), nodes: site.Nodes,
-		DurableSubscriber: check.DurableSubscriber{Name: site.Name + "-group", Site: site.Name, Group: true}}
+		DurableSubscriber: check.DurableSubscriber{Name: site.Name + "-group", Site: site.Name, Group: true, Pipeline: !d.MixedReleases}}
 	d.groups = append(d.groups, g)
 	if err := g.declare(ctx); err != nil && !needsUpgrade(err) {
 		return err
@@ -56,11 +58,11 @@ func needsUpgrade(err error) bool {
 	return errors.Is(err, errors.ErrUnsupported)
 }
 
-// declare declares the group through each node. The read brings that node's replica up to date.
+// declare declares the groups of both steps through each node. The read brings that node's replica up to date.
 func (g *durableGroup) declare(ctx context.Context) error {
 	for _, n := range g.nodes {
 		c := newClient(n)
-		err := c.AddGroup(ctx, durableTopic, groupName)
+		err := errors.Join(c.AddGroup(ctx, resultTopic, groupName), c.AddGroup(ctx, durableTopic, groupName))
 		if err == nil {
 			_, err = c.Topic(ctx, durableTopic)
 		}
@@ -85,19 +87,22 @@ func (g *durableGroup) run(ctx context.Context) {
 	for i := range g.nodes {
 		nodes := slices.Concat(g.nodes[i:], g.nodes[:i])
 		for _, h := range []habit{behaves, crashes} {
-			all.Go(func() { pace(ctx, durablePace, func() { g.work(ctx, nodes, h) }) })
+			all.Go(func() { pace(ctx, durablePace, func() { g.work(ctx, nodes, h, durableTopic, g.answer) }) })
+		}
+		if g.Pipeline {
+			all.Go(func() { pace(ctx, durablePace, func() { g.work(ctx, nodes, behaves, resultTopic, g.answerResult) }) })
 		}
 	}
 }
 
 // work runs one worker until it crashes, its library gives up, or ctx is done. It prefers the first node.
-func (g *durableGroup) work(ctx context.Context, nodes []Node, h habit) {
+func (g *durableGroup) work(ctx context.Context, nodes []Node, h habit, topic string, answer func(*nats.Conn, *nats.Msg)) {
 	conn, err := dialAnyNATS(nodes)
 	if err != nil {
 		return
 	}
 	defer conn.Close()
-	sub, err := conn.QueueSubscribeSync(durableTopic, groupName)
+	sub, err := conn.QueueSubscribeSync(topic, groupName)
 	if err != nil {
 		return
 	}
@@ -107,7 +112,7 @@ func (g *durableGroup) work(ctx context.Context, nodes []Node, h habit) {
 			return
 		}
 		if m, err := sub.NextMsg(durablePace); err == nil {
-			g.answer(m)
+			answer(conn, m)
 		}
 	}
 }
@@ -124,7 +129,7 @@ func dialAnyNATS(nodes []Node) (*nats.Conn, error) {
 }
 
 // answer records an event, and acknowledges or refuses it. If the answer is lost, the event comes again.
-func (g *durableGroup) answer(m *nats.Msg) {
+func (g *durableGroup) answer(conn *nats.Conn, m *nats.Msg) {
 	d, e := g.workload, parseDurableEvent(string(m.Data))
 	if !d.released.Load() {
 		time.Sleep(workTime)
@@ -139,6 +144,10 @@ func (g *durableGroup) answer(m *nats.Msg) {
 	d.Records.Write(r)
 	if r.Refused {
 		_ = m.Nak()
+		return
+	}
+	if g.Pipeline {
+		publishThenAcknowledge(conn, m)
 		return
 	}
 	_ = m.Ack()
