@@ -55,14 +55,15 @@ func (r release) backup() string { return r.file("backup") }
 
 // fixturesSince lists the suffixes of the fixtures by the first release that has them.
 var fixturesSince = map[string][]string{
-	"v0.1.0": {"tar.gz"},
-	"v0.2.0": {"backup"},
-	"v0.3.0": {"spool.tar.gz"},
-	"v0.4.0": {"killed.spool.tar.gz"},
-	"v0.5.0": {"durable.spool.tar.gz", "handover.tar.gz", "icebox.tar.gz", "export", "recording.jsonl"},
-	"v0.6.0": {"failed.tar.gz", "ended.tar.gz", "restored.tar.gz", "replicas.tar.gz", "undo.tar.gz"},
-	"v0.7.0": {"window.spool.tar.gz", "durable.window.spool.tar.gz", "withdrawn.tar.gz"},
-	"v0.8.0": {"aside.tar.gz", "hosts.tar.gz"},
+	"v0.1.0":  {"tar.gz"},
+	"v0.2.0":  {"backup"},
+	"v0.3.0":  {"spool.tar.gz"},
+	"v0.4.0":  {"killed.spool.tar.gz"},
+	"v0.5.0":  {"durable.spool.tar.gz", "handover.tar.gz", "icebox.tar.gz", "export", "recording.jsonl"},
+	"v0.6.0":  {"failed.tar.gz", "ended.tar.gz", "restored.tar.gz", "replicas.tar.gz", "undo.tar.gz"},
+	"v0.7.0":  {"window.spool.tar.gz", "durable.window.spool.tar.gz", "withdrawn.tar.gz"},
+	"v0.8.0":  {"aside.tar.gz", "hosts.tar.gz"},
+	"v0.10.0": {"group.tar.gz"},
 }
 
 // forEachFixture marks the test as parallel, and checks the fixtures with a suffix one after the other.
@@ -106,6 +107,7 @@ func TestReleaseFixturesExist(t *testing.T) {
 			})
 			t.Run("withdrawn", r.writeWithdrawn)
 			t.Run("aside", r.writeSetAside)
+			t.Run("group", r.writeGroup)
 		}
 		suffixes = append(suffixes, fixturesSince[r.name]...)
 		for _, suffix := range suffixes {
