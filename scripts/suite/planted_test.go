@@ -45,7 +45,7 @@ func TestPlantedPatchesApply(t *testing.T) {
 	// The server is patched separately, so that the many packages between it and the others need no new build.
 	ofServer := func(patch string) bool { return strings.Contains(patch, "/problem-") }
 	ofOthers := func(patch string) bool { return !ofServer(patch) }
-	buildPatched(t, slices.DeleteFunc(slices.Clone(patches), ofServer), "./cluster", "./transport/native")
+	buildPatched(t, slices.DeleteFunc(slices.Clone(patches), ofServer), "./cluster", "./transport/nats")
 	buildPatched(t, slices.DeleteFunc(patches, ofOthers), "./cmd/node/internal/server")
 }
 

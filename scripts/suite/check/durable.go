@@ -19,6 +19,9 @@ type DurableRecord struct {
 	Seq          int    `json:"seq"`
 	Node         string `json:"node,omitempty"`
 	Acknowledged bool   `json:"ack,omitempty"`
+	// Receipt is set if the publisher asked for a receipt, and NoResponders if it got that response instead.
+	Receipt      bool   `json:"receipt,omitempty"`
+	NoResponders bool   `json:"no_responders,omitempty"`
 	Subscriber   string `json:"sub,omitempty"`
 	// ID is the context entry or header floe.id.
 	ID string `json:"id,omitempty"`
@@ -65,7 +68,8 @@ type DurableRun struct {
 func Durable(run DurableRun, scan func(func(DurableRecord))) EventResult {
 	c := durableChecker{DurableRun: run, ice: newDurableTally(DurableNoLoss, DurableRepeats),
 		groups: newDurableTally(GroupNoLoss, GroupRepeats), declared: map[string]int64{},
-		inOrder: newVerdict(DurableOrdered), sent: map[string][]DurableRecord{}, ids: map[string]bool{},
+		inOrder: newVerdict(DurableOrdered), refusals: newVerdict(ReceiptRefusals),
+		sent: map[string][]DurableRecord{}, ids: map[string]bool{},
 		streams: map[stream]*durableStream{}}
 	c.Faults = slices.Concat(run.Faults, spareWipes(run.Ops))
 	c.disks = newDiskLosses(run.Ops, run.Faults, largestGroup(run.Subscribers, func(s DurableSubscriber) string { return s.Site }),
@@ -114,9 +118,29 @@ func Durable(run DurableRun, scan func(func(DurableRecord))) EventResult {
 	if len(c.declared) > 0 {
 		c.result.Verdicts = append(c.result.Verdicts, *c.groups.lossless, *c.groups.repeats)
 	}
-	c.result.Verdicts = append(c.result.Verdicts, pipelines.verdicts()...)
+	c.result.Verdicts = slices.Concat(c.result.Verdicts, pipelines.verdicts(), c.receiptVerdicts())
 	c.result.LostAfterFaults = c.lost.unexplained
 	return c.result
+}
+
+// receiptVerdicts returns none if no publisher asked for receipts. An event with a receipt counts as acknowledged.
+func (c *durableChecker) receiptVerdicts() []Verdict {
+	requests, refused := 0, 0
+	for _, calls := range c.sent {
+		for _, r := range calls {
+			if r.Receipt {
+				requests++
+			}
+			if r.NoResponders {
+				refused++
+			}
+		}
+	}
+	if requests == 0 {
+		return nil
+	}
+	c.refusals.summarize(refused, "%d of %d requests for a receipt were refused", refused, requests)
+	return []Verdict{*c.refusals}
 }
 
 // durableTally holds the verdicts and counts of one kind of receiver.
@@ -138,8 +162,8 @@ func (t *durableTally) summarize(accepted int) {
 
 type durableChecker struct {
 	DurableRun
-	ice, groups *durableTally
-	inOrder     *Verdict
+	ice, groups       *durableTally
+	inOrder, refusals *Verdict
 	// declared holds the time of each group's declaration.
 	declared map[string]int64
 	// sent holds the calls of each publisher. An event gets its ID from its first delivery.
@@ -211,6 +235,9 @@ func (c *durableChecker) deliver(r DurableRecord) {
 	}
 	if r.ID == "" || r.ID != sent.ID {
 		s.tally.repeats.addViolation("%s got %s with the floe.id %q, which is not its own", s.Name, r, r.ID)
+	}
+	if sent.NoResponders {
+		c.refusals.addViolation("%s got %s, although its publisher got \"no responders\"", s.Name, r)
 	}
 	if r.Plain {
 		s.tally.repeats.addViolation("%s got %s without a reply subject", s.Name, r)

@@ -146,3 +146,25 @@ func TestDurableCountsWhatItChecked(t *testing.T) {
 		t.Errorf("deliveries per second: %v; verdicts (-got +want):\n%s", r.PerSecond, d)
 	}
 }
+
+func TestEventWithNoRespondersMustNotArrive(t *testing.T) {
+	for name, c := range map[string]struct {
+		noResponders, arrives bool
+		want                  check.Result
+	}{
+		"refused":              {noResponders: true, want: check.Kept},
+		"refused, yet arrives": {noResponders: true, arrives: true, want: check.Broken},
+		"unknown outcome":      {arrives: true, want: check.NotTested},
+	} {
+		run := check.DurableRun{Subscribers: []check.DurableSubscriber{{Name: "s", Site: "east"}}, Sites: map[string][]string{"east": {"n1"}}}
+		result := check.Durable(run, func(record func(check.DurableRecord)) {
+			record(check.DurableRecord{Publisher: "p", Seq: 1, Node: "n1", Receipt: true, NoResponders: c.noResponders, Span: millis(1000, 1000)})
+			if c.arrives {
+				record(check.DurableRecord{Publisher: "p", Seq: 1, Subscriber: "s", ID: "1", Span: millis(2000, 2000)})
+			}
+		})
+		if v := result.Verdicts[len(result.Verdicts)-1]; v.Check != check.ReceiptRefusals || v.Result != c.want {
+			t.Errorf("%s: got %+v, want %v", name, v, c.want)
+		}
+	}
+}

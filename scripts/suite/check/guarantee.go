@@ -55,6 +55,7 @@ const (
 	GroupRepeats       ID = "group-repeats"
 	GroupGoesOn        ID = "group-goes-on"
 	PipelineNoLoss     ID = "pipeline-no-loss"
+	ReceiptRefusals    ID = "receipt-refusals"
 	LinksPath          ID = "links-path"
 	LinksOnce          ID = "links-once"
 	LinksOrdered       ID = "links-ordered"
@@ -203,6 +204,8 @@ var Guarantees = []Guarantee{
 		"An event that workers keep refusing does not stop their group"},
 	{PipelineNoLoss, Delivery, "--workload durable",
 		"What a worker publishes before it acknowledges an event arrives, unless a disk is lost"},
+	{ReceiptRefusals, Delivery, "--workload durable, and a full or failing disk",
+		`An event whose publisher got "no responders" instead of a receipt reaches nobody`},
 	{LinksPath, Delivery, "--workload federation",
 		"Events reach another cluster unchanged, over one link, and only if its cost allows that"},
 	{LinksOnce, Delivery, "--workload federation",

@@ -2,12 +2,16 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/mod/semver"
 
 	"floe/fsm"
 	"floe/scripts/suite/check"
@@ -26,6 +30,8 @@ type Durable struct {
 	// MixedReleases is set if some nodes run another release. The workload then omits what older releases do not promise.
 	MixedReleases bool
 
+	// receipts is set if the durable topics have receipts.
+	receipts    bool
 	subscribers []*durableSubscriber
 	groups      []*durableGroup
 	released    atomic.Bool
@@ -51,7 +57,9 @@ type durableState struct {
 
 const (
 	durableTopic = check.DurableTopic
-	durablePace  = 100 * time.Millisecond
+	// lastWithoutReceipts lets a run judge the other guarantees of an older binary.
+	lastWithoutReceipts = "v0.10.0"
+	durablePace         = 100 * time.Millisecond
 	// durablePatience is how long Finish waits without a delivery. It exceeds the time that a link may stay down.
 	durablePatience = check.LinkLimit + 5*time.Second
 )
@@ -98,6 +106,8 @@ func (d *Durable) setUpSite(ctx context.Context, site Site) error {
 	if hasVersion7 {
 		policy.RetrySeconds = 600
 	}
+	d.receipts = !d.MixedReleases && semver.Compare(status.Version, lastWithoutReceipts) > 0
+	policy.Receipts = d.receipts
 	for _, topic := range append([]string{durableTopic, resultTopic}, sideTopics...) {
 		policy.Pattern = topic
 		if _, err := c.SetPolicy(ctx, policy); err != nil {
@@ -136,6 +146,9 @@ func (d *Durable) Run(ctx context.Context) {
 			for protocol, dial := range durableProtocols {
 				all.Go(func() { d.publish(ctx, n, n.Name+"-"+protocol, dial) })
 			}
+			if d.receipts {
+				all.Go(func() { d.publish(ctx, n, n.Name+"-receipts", dialForReceipts) })
+			}
 		}
 	}
 }
@@ -150,14 +163,18 @@ func (d *Durable) publish(ctx context.Context, n Node, name string, dial func(No
 			return
 		}
 		event.seq++
-		r := check.DurableRecord{Publisher: name, Seq: event.seq, Node: n.Name}
+		r := check.DurableRecord{Publisher: name, Seq: event.seq, Node: n.Name, Receipt: conn.receipts}
 		r.Start = d.Records.Now()
 		exempt := d.undeclaredGroups()
-		r.Acknowledged = conn.publish(event.payload()) == nil
+		err := conn.publish(event.payload())
 		r.End = d.Records.Now()
-		if d.Records.Write(r); r.Acknowledged {
+		r.Acknowledged = err == nil
+		r.NoResponders = errors.Is(err, jetstream.ErrNoStreamResponse)
+		d.Records.Write(r)
+		switch {
+		case r.Acknowledged:
 			d.note(event, durableState{acknowledged: true, receivers: exempt})
-		} else {
+		case !r.NoResponders:
 			conn.close()
 			conn = nil
 		}

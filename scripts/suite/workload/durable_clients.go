@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/ice"
@@ -20,6 +21,8 @@ import (
 type durableConn struct {
 	publish func(text string) error
 	close   func()
+	// receipts is set if the acknowledgement is a receipt.
+	receipts bool
 }
 
 // durableOperation is the operation that floe gives to events from HTTP and NATS.
@@ -39,26 +42,44 @@ var durableProtocols = map[string]func(Node) (*durableConn, error){
 			conn.Close()
 			return nil, err
 		}
-		return &durableConn{func(text string) error {
+		return &durableConn{publish: func(text string) error {
 			_, err := conn.Call(ice.Request{Identity: object.Identity, Operation: durableOperation, Encaps: ice.Text(text)}, Patience)
 			return err
-		}, conn.Close}, nil
+		}, close: conn.Close}, nil
 	},
 	"http": func(n Node) (*durableConn, error) {
 		c := newClient(n)
-		return &durableConn{func(text string) error {
+		return &durableConn{publish: func(text string) error {
 			return c.Publish(uncancelled, api.Publish{Topic: durableTopic, Text: text})
-		}, c.Close}, nil
+		}, close: c.Close}, nil
 	},
 	"nats": func(n Node) (*durableConn, error) {
 		conn, err := n.dialNATS(nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // the flush fails too
 		if err != nil {
 			return nil, err
 		}
-		return &durableConn{func(text string) error {
+		return &durableConn{publish: func(text string) error {
 			return errors.Join(conn.Publish(durableTopic, []byte(text)), conn.FlushTimeout(Patience))
-		}, conn.Close}, nil
+		}, close: conn.Close}, nil
 	},
+}
+
+// dialForReceipts returns a publisher that calls js.Publish. The library sends a refused event three times.
+func dialForReceipts(n Node) (*durableConn, error) {
+	conn, err := n.dialNATS(nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // the call fails too
+	if err != nil {
+		return nil, err
+	}
+	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(Patience))
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	publish := func(text string) error {
+		_, err := js.Publish(uncancelled, durableTopic, []byte(text))
+		return err
+	}
+	return &durableConn{publish: publish, close: conn.Close, receipts: true}, nil
 }
 
 // A subscriber that crashes repeats a cycle: it works, hangs with the events that it has read, and then refuses
