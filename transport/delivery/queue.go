@@ -228,20 +228,25 @@ func (q *Queue) finish(n int, reuse bool) {
 // moveToFront makes the next report apply to an in-flight event, and reports whether the queue has its entry.
 func (q *Queue) moveToFront(ev *Event) bool {
 	i := q.indexOfSent(ev)
-	if i > 0 {
-		sent := q.sent.entries()
-		e := sent[i]
-		copy(sent[1:], sent[:i])
-		sent[0] = e
+	if i <= 0 {
+		return i == 0
 	}
-	return i >= 0
+	sent := q.sent.entries()
+	e := sent[i]
+	if q.receiver != nil && q.receiver.group != "" { // a queue group keeps no order, and may have many repeats at the front
+		sent[i] = sent[0]
+	} else {
+		copy(sent[1:], sent[:i])
+	}
+	sent[0] = e
+	return true
 }
 
 func (q *Queue) indexOfSent(ev *Event) int {
 	if q.sent == nil {
 		return -1
 	}
-	return slices.IndexFunc(q.sent.entries(), func(e backlog.Entry) bool { return e.Event == ev.core() })
+	return backlog.IndexFromEnds(q.sent.entries(), func(e *backlog.Entry) bool { return e.Event == ev.core() })
 }
 
 // recall returns all in-flight events.

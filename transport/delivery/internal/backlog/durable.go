@@ -137,11 +137,15 @@ func (c *Cursor) Confirm(entries []Entry) {
 }
 
 func (c *Cursor) endLoan(e Entry) (ended loan, found bool) {
-	i := slices.IndexFunc(c.loans, func(o loan) bool { return o.Event == e.Event })
+	i := IndexFromEnds(c.loans, func(o *loan) bool { return o.Event == e.Event })
 	if i < 0 {
 		return ended, false
 	}
 	ended = c.loans[i]
+	if i > len(c.loans)/2 { // move the shorter part
+		c.loans = slices.Delete(c.loans, i, i+1)
+		return ended, true
+	}
 	copy(c.loans[1:], c.loans[:i])
 	c.loans[0], c.loans = loan{}, c.loans[1:]
 	return ended, true
