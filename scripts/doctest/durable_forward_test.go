@@ -73,16 +73,29 @@ type goWorker struct {
 func newGoWorker(t *testing.T, retry string) *goWorker {
 	b := &billing{t: t, node: floetest.StartNode(t, "n1", "--nats", ":4222"), dir: t.TempDir()}
 	b.node.Must("create", "orders.new")
-	b.node.Must("policy", "set", "orders.>", "--durable", "--retry", retry)
+	b.node.Must("policy", "set", "orders.>", "--durable", "--retry", retry, "--receipts")
 	b.node.Must("group", "add", "orders.new", "billing")
-	return &goWorker{b, strings.Replace(blockIn(t, "durable.md", "go"), "127.0.0.1", b.node.IP, 1)}
+	return &goWorker{b, b.goProgram("## Work")}
+}
+
+// goProgram returns the first block below a heading of durable.md, with the address of the node.
+func (b *billing) goProgram(heading string) string {
+	_, section, _ := strings.Cut(readPage(b.t, "durable.md"), heading)
+	return strings.Replace(fenced.FindStringSubmatch(section)[2], "127.0.0.1", b.node.IP, 1)
+}
+
+// publish runs the manual's publisher.
+func (w *goWorker) publish() (output string, err error) {
+	w.write("publisher.go", w.goProgram("## Publish"))
+	out, err := exec.CommandContext(w.t.Context(), "go", "run", filepath.Join(w.dir, "publisher.go")).CombinedOutput()
+	return string(out), err
 }
 
 // useForwarder follows the manual's steps for a forwarder to an address.
 func (w *goWorker) useForwarder(address string) {
 	_, section, _ := strings.Cut(readPage(w.t, "durable.md"), "# Forward events to an HTTP service")
 	head, _, _ := strings.Cut(w.program, "func handle")
-	head = strings.Replace(head, `"fmt"`, `"bytes"; "net/http"; "time"`, 1)
+	head = strings.Replace(head, `"fmt"`, `"bytes"; "cmp"; "net/http"; "time"`, 1)
 	w.program = head + strings.Replace(fenced.FindStringSubmatch(section)[2], "127.0.0.1:8080", address, 1)
 }
 
@@ -106,13 +119,24 @@ func (w *goWorker) start() (kill func()) {
 func TestWorkerOfTheManualGetsTheEventsOfItsAbsence(t *testing.T) {
 	t.Parallel()
 	w := newGoWorker(t, "5s")
-	w.node.Must("pub", "orders.new", "order 1")
+	if out, err := w.publish(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 	kill := w.start()
 	w.await("billing order 1\n", w.received)
 	kill()
 	w.node.Must("pub", "orders.new", "order 2")
 	defer w.start()()
 	w.await("billing order 2\n", w.received)
+}
+
+func TestPublisherOfTheManualFailsWithoutAGroup(t *testing.T) {
+	t.Parallel()
+	w := newGoWorker(t, "5s")
+	w.node.Must("group", "remove", "orders.new", "billing", "--yes")
+	if out, err := w.publish(); err == nil || !strings.Contains(out, "no response from stream") {
+		t.Errorf("%v: %s", err, out)
+	}
 }
 
 func TestForwarderOfTheManualLetsFloeSetARefusedOrderAside(t *testing.T) {

@@ -153,6 +153,7 @@ func TestDurableSubscriberWithTheSameProxySubscribesAgainWhileItIsAlive(t *testi
 	b.await("again\none\n", b.received)
 }
 
+// natsPublisher publishes to a topic without receipts, and repeats a batch until a Flush succeeds without a reconnect.
 const natsPublisher = `package main
 
 import ("fmt"; "os"; "time"; "github.com/nats-io/nats.go")
@@ -171,15 +172,32 @@ func main() {
 		panic(err)
 	}
 }
+
+func publish(nc *nats.Conn, subject string, messages ...[]byte) error {
+	for ; !nc.IsClosed(); time.Sleep(100 * time.Millisecond) {
+		reconnects := nc.Stats().Reconnects
+		if !nc.IsConnected() {
+			continue
+		}
+		for _, m := range messages {
+			if err := nc.Publish(subject, m); err != nil {
+				return err
+			}
+		}
+		if nc.Flush() == nil && nc.Stats().Reconnects == reconnects {
+			return nc.LastError()
+		}
+	}
+	return nats.ErrConnectionClosed
+}
 `
 
-func TestNATSPublisherOfTheManualLosesNothingThroughKillsAndAFullSpool(t *testing.T) {
+func TestFlushingNATSPublisherLosesNothingThroughKillsAndAFullSpool(t *testing.T) {
 	needs.Soak(t, "long")
 	flags := []string{"--nats", ":4222", "--spool-bytes", "1MiB"}
 	b := newBilling(t, flags...)
 	b.start()()
-	_, section, _ := strings.Cut(readPage(t, "durable.md"), "## Publish")
-	b.write("main.go", natsPublisher+fenced.FindStringSubmatch(section)[2])
+	b.write("main.go", natsPublisher)
 	publisher := exec.CommandContext(t.Context(), "go", "run", filepath.Join(b.dir, "main.go"), b.node.IP)
 	var stderr strings.Builder
 	publisher.Stderr = &stderr
