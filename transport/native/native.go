@@ -3,6 +3,9 @@
 // topics by name, for the HTTP API. A [Client] subscribes by subject, with wildcards and queue groups, for the NATS
 // listener. A [Follower] is a Client for the HTTP API.
 //
+// The package also serves durable queue groups, which are replicated and keep their backlogs in package delivery. Only their
+// workers are connection-scoped. [Native.GroupSender] gives a backlog to them; see the files named group_*.go.
+//
 // A subscriber's queue shares the hub's memory budget and spool. When they are full, the oldest events are dropped and
 // the subscriber is told how many it missed. A publisher never waits for a stalled subscriber.
 //
