@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -42,6 +43,33 @@ func TestClusterStaysAtTheVersionOfItsOldestVoter(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if got := leader.View().Version; got != fsm.AutomaticVersion {
 			t.Errorf("cluster version after the upgrade = %d, want the newest", got)
+		}
+	})
+}
+
+func TestOpSucceedsIfAnotherOvertakesItsRaiseOfTheVersion(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 2)
+		leader, follower := c.Leader(), c.Follower()
+		propose := func(n *clustertest.Node, op fsm.Op) {
+			if _, err := n.Propose(t.Context(), op, "test"); err != nil {
+				t.Errorf("%T: %v", op, err)
+			}
+		}
+		propose(leader, fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}}})
+		c.Network.DelayCalls(func(method string) time.Duration {
+			if method == "cluster.propose" {
+				return 200 * time.Millisecond
+			}
+			return 0
+		})
+		var slow sync.WaitGroup
+		slow.Go(func() { propose(follower, fsm.AddGroup{Topic: "a", Name: "plain"}) })
+		time.Sleep(100 * time.Millisecond)
+		propose(leader, fsm.SetGroup{Topic: "a", Name: "limited", Prefetch: 1})
+		slow.Wait()
+		if v := follower.View(); v.Version != fsm.Version11 || len(v.Graph.Topic("a").Groups()) != 2 {
+			t.Errorf("version %d with the groups %q, want 11 with both", v.Version, v.Graph.Topic("a").Groups())
 		}
 	})
 }

@@ -30,6 +30,20 @@ func TestMatchingPoliciesCombine(t *testing.T) {
 	}
 }
 
+func TestTopicHasReceiptsIfAnyOfItsPoliciesDoes(t *testing.T) {
+	n := nodeAt(fsm.Version11)
+	n.mustAll(t, setPolicy("*.b", true, 0, 0), fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a.*", Durable: true, Receipts: true}},
+		setPolicy("a.b", false, 0, time.Second))
+	for topic, want := range map[string]bool{"a.b": true, "a.c": true, "x.b": false} {
+		if got := n.View().PolicyOf(topic).Receipts; got != want {
+			t.Errorf("%s has receipts: %t, want %t", topic, got, want)
+		}
+	}
+	if err := n.op(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a.b", MaxAge: time.Second, Receipts: true}}).Err(); !errors.Is(err, fsm.ErrPolicy) {
+		t.Errorf("receipts without durability: %v", err)
+	}
+}
+
 func TestInvalidPoliciesAreRefused(t *testing.T) {
 	n := nodeAt(fsm.Version6)
 	refused := func(op fsm.Op, want error) {

@@ -17,7 +17,11 @@ func (s *topicService) listPolicies(v *fsm.View, _ query) ([]api.Policy, error) 
 }
 
 func (s *topicService) planSetPolicy(ctx context.Context, _ *http.Request, req api.Policy) (api.Plan, error) {
-	return s.planner.preview(ctx, fsm.SetPolicy{Policy: PolicyFromAPI(req)})
+	p := PolicyFromAPI(req)
+	if err := p.Check(); err != nil { // before any refusal for the cluster version
+		return api.Plan{}, err
+	}
+	return s.planner.preview(ctx, fsm.SetPolicy{Policy: p})
 }
 
 func (s *topicService) planRemovePolicy(ctx context.Context, r *http.Request) (api.Plan, error) {

@@ -25,7 +25,7 @@ func TestPageShowsAndRemovesAQueueGroup(t *testing.T) {
 	needs.Heavy(t)
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
-	apply(t, n, "create orders; policy set orders --durable; group add orders billing")
+	apply(t, n, "create orders; policy set orders --durable --receipts; group add orders billing --prefetch 4")
 	n.Must("pub", "orders", "one")
 	runBrowser(t, "queueGroup", n, nil)
 	if got := n.Must("group", "list"); strings.Contains(got, "billing") {

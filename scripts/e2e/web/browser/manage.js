@@ -98,7 +98,7 @@ exports.findings = async (visit, { markup }) => {
 /** @param {Visit} visit */
 exports.queueGroup = async (visit) => {
   const page = await visit.open({ hash: '#topics/orders' });
-  await holds(page, '#detail-body', '1 (1 queue group)', 'backlog 1');
+  await holds(page, '#detail-body', '1 (1 queue group)', 'backlog 1', 'Prefetch: 4 for each worker', 'with a receipt');
   assert.deepEqual(await page.locator('#detail-body .tag').allTextContents(), ['queue group']);
   await page.getByLabel('Make changes').check();
   assert.match(await answer(page, 'Destroy topic', false), /− queue group “billing” of “orders”/);

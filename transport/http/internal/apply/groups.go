@@ -123,10 +123,12 @@ func (g *graphPlan) dropGroups() {
 func exportGroups(v *fsm.View) []api.File {
 	var text []byte
 	for t := range v.Graph.All() {
-		for _, name := range slices.Sorted(slices.Values(t.Groups())) {
-			text = fmt.Appendf(text, "group add %s %s", script.QuoteTopic(t.Name), quoteWord(name))
-			if prefetch := v.Graph.Prefetch(t.Name, name); prefetch != 0 {
-				text = fmt.Appendf(text, " --prefetch %d", prefetch)
+		groups := slices.DeleteFunc(slices.Clone(t.Subscriptions), func(s topics.Subscription) bool { return s.Group == "" })
+		slices.SortFunc(groups, func(a, b topics.Subscription) int { return strings.Compare(a.Group, b.Group) })
+		for _, g := range groups {
+			text = fmt.Appendf(text, "group add %s %s", script.QuoteTopic(t.Name), quoteWord(g.Group))
+			if g.Prefetch != 0 {
+				text = fmt.Appendf(text, " --prefetch %d", g.Prefetch)
 			}
 			text = append(text, '\n')
 		}

@@ -127,6 +127,11 @@ func printReplaced(s *command.Session, old, next *fsm.View, plan api.Plan) {
 	list("backlogs", backlogs)
 	rest := replacementOf(old, next, plan)
 	list("or changes policies", rest.Policies)
+	for _, c := range plan.Changes {
+		if c.Op == "prefetch" {
+			s.Linef("%s", command.ChangeText(c))
+		}
+	}
 	if rest.ChangesRoutes {
 		console.Fprintf(s.Out, "changes the routes or MEIDs\n")
 	}

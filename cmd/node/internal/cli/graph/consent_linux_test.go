@@ -144,7 +144,7 @@ func TestPreviewIsObeyedOrRefused(t *testing.T) {
 	}
 }
 
-func TestTerminalIsAskedBeforeTheFirstGroupAndBeforeItsEventsGo(t *testing.T) {
+func TestTerminalIsAskedBeforeARaiseOfTheVersionAndBeforeAGroupsEventsGo(t *testing.T) {
 	_, address := clitest.StartNode(t, "--stop-timeout", "100ms")
 	clitest.Runner(t, address, t.TempDir())(0, "create orders; policy set orders --durable", "apply", "-")
 	env := []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=1m", "XDG_STATE_HOME=" + t.TempDir(), "TERM=xterm"}
@@ -160,6 +160,11 @@ func TestTerminalIsAskedBeforeTheFirstGroupAndBeforeItsEventsGo(t *testing.T) {
 		t.Errorf("cluster version = %d, want 9", version)
 	}
 	clitest.MustRun(t, address, "group", "add", "orders", "billing")
+	decline("group add orders billing --prefetch 1", "cluster version to 11")
+	decline("policy set orders --durable --receipts", "cluster version to 11")
+	if version := clitest.StatusOf(t, address).ClusterVersion; version != 10 {
+		t.Errorf("cluster version = %d, want 10", version)
+	}
 	clitest.MustRun(t, address, "pub", "orders", "one")
 	decline("group remove orders billing", "1 queued event")
 }
