@@ -24,7 +24,12 @@ type groupSite struct {
 }
 
 func startGroupSite(t *testing.T, topics ...string) *groupSite {
-	s := &groupSite{Cluster: floetest.NewCluster(t, 3, withNATS, "--insecure=http")}
+	return startGroupSiteWith(t, nil, topics...)
+}
+
+// startGroupSiteWith gives each node further flags.
+func startGroupSiteWith(t *testing.T, flags []string, topics ...string) *groupSite {
+	s := &groupSite{Cluster: floetest.NewCluster(t, 3, append([]string{withNATS, "--insecure=http"}, flags...)...)}
 	var signed [][]string
 	for _, n := range s.Nodes {
 		// Given an IP address, nats.js verifies the name localhost.
