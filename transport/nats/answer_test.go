@@ -81,7 +81,7 @@ func TestInputIsRepeatedIfTheWorkersResultIsNotSynced(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			memnet.Test(t, func(t *testing.T) {
 				n, worker, ack := startPipeline(t)
-				repair := n.breakSpool()
+				repair := n.breakSpool("out")
 				text := "PUB out 1|x|"
 				if !sameRead {
 					worker.talk(text, "")

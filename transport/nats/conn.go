@@ -137,6 +137,7 @@ func (c *conn) read() {
 		} else if failure, ok := violation.(storageError); ok {
 			c.server.gate.Warn("cannot store a message of a durable topic, connection closed",
 				"peer", c.tcp.RemoteAddr(), "error", failure)
+			c.client.UnsubscribeAll()
 			c.client.EndAnswers() // before the worker reconnects, and acknowledges an event whose result is lost
 			c.fail(refusalPrefix + failure.protocolError)
 		} else if violation != nil { // this node is at fault; any -ERR could make the client give up on the others too

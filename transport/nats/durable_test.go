@@ -71,7 +71,13 @@ func (n *durableNode) declare(p fsm.Policy) {
 }
 
 // breakSpool puts a file in the place of the spool's directory, so that the first event of a topic cannot be synced.
-func (n *durableNode) breakSpool() (repair func()) {
+func (n *durableNode) breakSpool(topic string) (repair func()) {
+	// The topic's receivers are opened and recorded first. If that work met the fault, the event would be refused instead.
+	if !n.hub.Topic(topic).Alive() {
+		n.t.Fatal("no topic ", topic)
+	}
+	time.Sleep(time.Second)
+	virtual.Wait()
 	away := n.spool + ".away"
 	if err := errors.Join(os.Rename(n.spool, away), os.WriteFile(n.spool, nil, 0o600)); err != nil {
 		n.t.Fatal(err)

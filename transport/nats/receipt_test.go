@@ -215,7 +215,7 @@ func TestFailedSyncClosesTheConnectionWithoutAReceipt(t *testing.T) {
 		n.declare(withReceipts("b"))
 		c := n.requester("")
 		c.talk(request("a", 1), receiptFor("a", 1))
-		repair := n.breakSpool()
+		repair := n.breakSpool("b")
 		c.talk(request("b", 2), "-ERR '"+refusalPrefix+delivery.ErrNotSynced.Error())
 		if rest, _ := io.ReadAll(c.r); strings.Contains(string(rest), "MSG") {
 			t.Errorf("the error is followed by %q", rest)
