@@ -50,7 +50,9 @@ type durableLoad struct {
 // durableClients are the clients of one side. They are closed when their context is done.
 type durableClients struct {
 	publishers []func() error
-	sink       natsSink
+	// settle, if not nil, waits for the acknowledgements that the publishers have not awaited.
+	settle func() error
+	sink   natsSink
 	// term, if not nil, returns the Raft term.
 	term func() (uint64, error)
 }
@@ -92,6 +94,9 @@ func (l durableLoad) measure(ctx context.Context, f *natsFleet, c *durableClient
 		})
 	}
 	all.Wait()
+	if c.settle != nil {
+		errs = append(errs, c.settle())
+	}
 	due := float64(acknowledged.Load())
 	count, end := natsDrain(ctx, []*natsSink{&c.sink}, due)
 	if count != due {
