@@ -57,17 +57,14 @@ func TestOpSucceedsIfAnotherOvertakesItsRaiseOfTheVersion(t *testing.T) {
 			}
 		}
 		propose(leader, fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}}})
+		var overtake sync.Once
 		c.Network.DelayCalls(func(method string) time.Duration {
-			if method == "cluster.propose" {
-				return 200 * time.Millisecond
+			if method == "cluster.propose" { // the follower's raise to version 10 is on its way
+				overtake.Do(func() { propose(leader, fsm.SetGroup{Topic: "a", Name: "limited", Prefetch: 1}) })
 			}
 			return 0
 		})
-		var slow sync.WaitGroup
-		slow.Go(func() { propose(follower, fsm.AddGroup{Topic: "a", Name: "plain"}) })
-		time.Sleep(100 * time.Millisecond)
-		propose(leader, fsm.SetGroup{Topic: "a", Name: "limited", Prefetch: 1})
-		slow.Wait()
+		propose(follower, fsm.AddGroup{Topic: "a", Name: "plain"})
 		if v := follower.View(); v.Version != fsm.Version11 || len(v.Graph.Topic("a").Groups()) != 2 {
 			t.Errorf("version %d with the groups %q, want 11 with both", v.Version, v.Graph.Topic("a").Groups())
 		}

@@ -203,7 +203,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].WaitLog(`what="destroy I"`)
 	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
-	const changes = 44
+	const changes = 45
 	done := map[uint64]auditRecord{}
 	for i, n := range c.Nodes {
 		refused := 0
