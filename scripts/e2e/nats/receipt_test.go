@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"floe/scripts/e2e/internal/harness"
+	"floe/scripts/floetest"
 	"floe/scripts/peers"
 )
 
@@ -171,4 +173,83 @@ func (s *groupSite) expectEvents(t *testing.T, topic string, texts []string) {
 	w := s.goWorker(t, s.Nodes[1], topic)
 	w.finish(texts...)
 	w.expectDone(s.Nodes[0], topic)
+}
+
+// The publishers move to another node. A call that is in flight when their connection closes may time out, and then proves nothing.
+func TestEventsWithReceiptsArriveWhenTheirNodeGoes(t *testing.T) {
+	t.Parallel()
+	for name, takeOut := range map[string]func(*floetest.Cluster, *floetest.Node){
+		"drain": func(_ *floetest.Cluster, n *floetest.Node) { n.Must("drain") },
+		"leave": func(_ *floetest.Cluster, n *floetest.Node) { n.Must("leave") },
+		"stop": func(c *floetest.Cluster, n *floetest.Node) {
+			n.Stop()
+			n.Start("--join", c.PeersWithout(n))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const topic, callers = "orders", 8
+			c := floetest.StartCluster(t, 3, withNATS)
+			n1, n3 := c.Nodes[0], c.Nodes[2]
+			n1.Must("create", topic)
+			n1.Must("policy", "set", topic, "--durable", "--receipts", "--yes")
+			n1.Must("group", "add", topic, "billing")
+			c.WaitSame()
+			waitNATSMesh(t, c.Nodes)
+			var arrived, confirmed sync.Map
+			worker := connectNATS(t, n1)
+			_, err := worker.QueueSubscribe(topic, "billing", func(m *nats.Msg) {
+				arrived.Store(string(m.Data), true)
+				_ = m.Ack() // otherwise the event is repeated
+			})
+			worker.must(err)
+			shop := connectNATS(t, n3)
+			js, err := jetstream.New(shop.Conn)
+			shop.must(err)
+
+			var calls, receipts atomic.Int64
+			var publishers sync.WaitGroup
+			ctx, stop := context.WithCancel(t.Context())
+			defer publishers.Wait()
+			defer stop()
+			for range callers {
+				publishers.Go(func() {
+					for ctx.Err() == nil {
+						text := fmt.Sprint("order-", calls.Add(1))
+						call, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+						_, err := js.Publish(call, topic, []byte(text))
+						cancel()
+						if err == nil {
+							confirmed.Store(text, true)
+							receipts.Add(1)
+						}
+						time.Sleep(5 * time.Millisecond) // the pace of the traffic
+					}
+				})
+			}
+			awaitReceipts := func() {
+				due := receipts.Load() + 200
+				floetest.Eventually(t, floetest.Patience, func() error {
+					if missing := due - receipts.Load(); missing > 0 {
+						return fmt.Errorf("%d more receipts are due", missing)
+					}
+					return nil
+				})
+			}
+			awaitReceipts()
+			takeOut(c, n3)
+			shop.waitReconnected()
+			awaitReceipts()
+			stop()
+			publishers.Wait()
+			t.Logf("%d calls, %d receipts", calls.Load(), receipts.Load())
+			floetest.Eventually(t, floetest.Patience, func() error {
+				for text := range confirmed.Range {
+					if _, ok := arrived.Load(text); !ok {
+						return fmt.Errorf("%s has a receipt, and has not arrived", text)
+					}
+				}
+				return nil
+			})
+		})
+	}
 }
