@@ -294,17 +294,10 @@ func (r *router) offerGroups(members []*subscription, msgs []Msg, now int64) {
 
 // offerForwarded delivers msgs from another node to one group, and returns those that no member accepted. It prefers the
 // local members, since the messages were sent here for them, and passes the rest on to other nodes.
-//
-// Both ends of that second hop check for a silence. A node that was cut off from the publisher's is alone in knowing of
-// it, and a node whose clock was paused too does not know at all.
 func (r *router) offerForwarded(members []*subscription, msgs []Msg, now int64) []Msg {
-	if r.hops > 1 && r.native.refusePassingOn(r.inlet) {
-		return msgs
-	}
 	local := moveFirst(members, func(s *subscription) bool { return s.outlet == nil })
 	msgs = r.distribute(members[:local], msgs, now)
-	canPassOn := len(msgs) > 0 && local < len(members) && r.hops < maxHops
-	if !canPassOn || r.native.refusePassingOn(r.inlet) {
+	if r.hops >= maxHops {
 		return msgs
 	}
 	return r.distribute(members[local:], msgs, now)

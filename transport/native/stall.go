@@ -15,8 +15,6 @@ import (
 const (
 	// reportAfter is how long the stream from a live node must be stalled or closed to count as a problem.
 	reportAfter = 5 * time.Second
-	// delayedFor is how long after a silence the messages on a stream count as delayed.
-	delayedFor = 5 * time.Second
 	// lossShown is how long [Native.Losses] lists a broken stream.
 	lossShown = 10 * time.Minute
 	// uptimeTimeout limits the request for the uptime of another node.
@@ -102,21 +100,6 @@ func (n *Native) inletStalled(in *inlet) {
 // isStalled reports whether the inlet has an established stream that is stalled. in may be nil. Native.mu must be held.
 func (in *inlet) isStalled() bool { return in != nil && in.acked > 0 && in.stall.active.Load() }
 
-var errOvertaken = errors.New("a member of a queue group left meanwhile, and the others already have later events")
-
-// refusePassingOn reports whether the inlet's stream has just resumed, and reports a loss if so. The caller has messages
-// from that stream which were meant for a queue group member that has left. They may have waited out the silence, while
-// the other members received later ones.
-func (n *Native) refusePassingOn(in *inlet) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if in == nil || time.Since(in.stall.noticed) >= delayedFor {
-		return false
-	}
-	n.reportLoss(in.node, errOvertaken)
-	return true
-}
-
 // noteStart abandons the stream from a node that has just started. If that closes the stream, it waits for the end, and
 // then has the next one opened at once.
 func (n *Native) noteStart(ctx context.Context, node string) {
@@ -194,7 +177,7 @@ func (n *Native) Losses() (problems []string) {
 			delete(n.losses, node)
 			continue
 		}
-		problems = append(problems, fmt.Sprintf("the NATS and HTTP subscribers of node %s missed any events that were published "+
+		problems = append(problems, fmt.Sprintf("the NATS and HTTP subscribers of node %s may have missed events that were published "+
 			"on node %s while the connection between the two was broken, most recently at %s: %v; check that node and the network",
 			n.config.Node, node, l.at.UTC().Format(time.RFC3339), l.cause))
 	}

@@ -266,27 +266,21 @@ func TestTimeoutIsALossAtOnceUnlessNoSubscriberCanMissEvents(t *testing.T) {
 }
 
 // The member on n2 takes one message and leaves. The other messages that were sent to n2 pass through two streams.
-func TestMessagesAreNotPassedToAnotherMemberSoonAfterASilence(t *testing.T) {
+func TestMessagesOfALeavingMemberReachAnotherAfterASilence(t *testing.T) {
 	for _, silent := range []string{"n2", "n3"} {
-		for since, passed := range map[time.Duration]bool{0: false, delayedFor - time.Millisecond: false, delayedFor: true} {
-			virtual.Test(t, func(t *testing.T) {
-				net, at := newNet(t, newGroup(t)), map[string]*stalls{"n2": new(stalls), "n3": new(stalls)}
-				nodes := map[string]*Native{"n1": net.start("n1"), "n2": net.start("n2", at["n2"].configure), "n3": net.start("n3", at["n3"].configure)}
-				leaves, stays := connect(t, nodes["n2"], "job g"), connect(t, nodes["n3"], "job g")
-				leaves.Unsubscribe("0", 1)
-				at[silent].interrupt()
-				time.Sleep(since)
-				connect(t, nodes["n1"]).send("job", numbers(100, "%d")...)
-				first, rest, want := leaves.count(), stays.count(), 50
-				if passed {
-					want = 99
-				}
-				dropped, losses := int(nodes[silent].Stats().DroppedBetween), nodes[silent].Losses()
-				if first != 1 || rest != want || dropped != 99-want || (losses == nil) != passed {
-					t.Errorf("%v after a silence at %s: the members got %d and %d; %d dropped; losses %q", since, silent, first, rest, dropped, losses)
-				}
-			})
-		}
+		virtual.Test(t, func(t *testing.T) {
+			net, at := newNet(t, newGroup(t)), map[string]*stalls{"n2": new(stalls), "n3": new(stalls)}
+			nodes := map[string]*Native{"n1": net.start("n1"), "n2": net.start("n2", at["n2"].configure), "n3": net.start("n3", at["n3"].configure)}
+			leaves, stays := connect(t, nodes["n2"], "job g"), connect(t, nodes["n3"], "job g")
+			leaves.Unsubscribe("0", 1)
+			at[silent].interrupt()
+			connect(t, nodes["n1"]).send("job", numbers(100, "%d")...)
+			first, rest := leaves.count(), stays.count()
+			dropped, losses := nodes[silent].Stats().DroppedBetween, nodes[silent].Losses()
+			if first != 1 || rest != 99 || dropped != 0 || losses != nil {
+				t.Errorf("after a silence at %s: the members got %d and %d; %d dropped; losses %q", silent, first, rest, dropped, losses)
+			}
+		})
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"floe/transport/internal/monotime"
 	"floe/transport/internal/tcpinfo"
 )
 
@@ -27,17 +26,11 @@ type silence struct {
 	stalled atomic.Bool
 }
 
-// read calls once, and again during a silence. If this process is paused, the data can be there before the timeout is
-// noticed. That is a silence too, which has just ended.
+// read calls once, and again during a silence.
 func (s *silence) read(once func() (int, error)) (int, error) {
-	began := monotime.Now()
 	n, err := once()
 	if timedOut(n, err) {
 		return s.outlast(once, err)
-	}
-	if took := time.Duration(monotime.Now() - began); n > 0 && took > s.period {
-		s.notify(time.Now().Add(-took))
-		s.notify(time.Time{})
 	}
 	return n, err
 }

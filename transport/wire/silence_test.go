@@ -152,40 +152,6 @@ func TestStalledStreamResumesWithinARecord(t *testing.T) {
 	})
 }
 
-func TestReadThatOutlastsItsTimeoutIsASilenceThatHasEnded(t *testing.T) {
-	for took, want := range map[time.Duration][]time.Duration{4 * time.Second: nil, 12 * time.Second: {12 * time.Second, 0}} {
-		memnet.Test(t, func(t *testing.T) {
-			var silences []time.Duration
-			s := silence{period: 4 * time.Second, notify: func(since time.Time) {
-				if since.IsZero() {
-					since = time.Now()
-				}
-				silences = append(silences, time.Since(since))
-			}}
-			n, err := s.read(func() (int, error) {
-				time.Sleep(took) // as if the process were paused
-				return 7, nil
-			})
-			if n != 7 || err != nil || !slices.Equal(silences, want) {
-				t.Errorf("a read of %v returned %d, %v, and reported silences of %v, want %v", took, n, err, silences, want)
-			}
-		})
-	}
-}
-
-func TestReadThatFailsAfterAPauseDoesNotResumeTheStream(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		s := silence{period: 4 * time.Second, notify: func(time.Time) { t.Error("a silence was reported") }}
-		_, err := s.read(func() (int, error) {
-			time.Sleep(time.Minute)
-			return 0, net.ErrClosed
-		})
-		if !errors.Is(err, net.ErrClosed) {
-			t.Errorf("got %v, want the error of the read", err)
-		}
-	})
-}
-
 // eventNode is one process of a node that exchanges events over real streams.
 type eventNode struct {
 	*native.Native

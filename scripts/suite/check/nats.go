@@ -107,6 +107,9 @@ func (c *natsChecker) deliver(r NATSRecord) {
 		c.group.addViolation("%q on %s reached the members on %s and %s", r.Payload(), r.Subject, m.reached[0], r.Node)
 	}
 	m.reached = append(m.reached, r.Node)
+	if m.grouped() { // the messages of a member that leaves reach the others late
+		return
+	}
 	k := stream{r.Subscriber, r.Publisher}
 	if r.Seq < c.last[k] {
 		c.ordered.addViolation("%s got %q on %s after message %d", r.Subscriber, r.Payload(), r.Subject, c.last[k])
