@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -119,8 +120,11 @@ func (g *graphPlan) dropGroups() {
 	}
 }
 
-// exportGroups returns no file for a cluster without groups, whose export older releases can then read.
+// exportGroups returns no file for a cluster that has never had a group, whose export older releases can then read.
 func exportGroups(v *fsm.View) []api.File {
+	if v.Version < fsm.Version10 {
+		return nil
+	}
 	var text []byte
 	for t := range v.Graph.All() {
 		groups := slices.DeleteFunc(slices.Clone(t.Subscriptions), func(s topics.Subscription) bool { return s.Group == "" })
@@ -133,8 +137,5 @@ func exportGroups(v *fsm.View) []api.File {
 			text = append(text, '\n')
 		}
 	}
-	if text == nil {
-		return nil
-	}
-	return []api.File{api.NewFile("groups.txt", string(text))}
+	return []api.File{api.NewFile("groups.txt", cmp.Or(string(text), "group none\n"))}
 }

@@ -13,7 +13,6 @@ import (
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/outfile"
 	"floe/transport/http/api"
-	"floe/transport/http/script"
 )
 
 func exportCommand() *command.Spec {
@@ -53,17 +52,6 @@ func graphParts(dir string) (names []string) {
 	}
 }
 
-// hasOnlyGroups reports whether a file could be the groups.txt of an earlier export, which would bring removed groups back.
-func hasOnlyGroups(path string) bool {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return false
-	}
-	commands, err := script.All(string(text))
-	isOther := func(c script.Command) bool { return c.Words[0].Text != "group" }
-	return err == nil && len(commands) > 0 && !slices.ContainsFunc(commands, isOther)
-}
-
 func exportFiles(ctx context.Context, s *command.Session, dir string) error {
 	export, err := s.Client.Export(ctx)
 	if command.IsOlderNode(err) {
@@ -90,7 +78,7 @@ func exportFiles(ctx context.Context, s *command.Session, dir string) error {
 		written := slices.ContainsFunc(export.Files, func(f api.File) bool { return f.Name == e.Name() })
 		switch path := filepath.Join(dir, e.Name()); {
 		case written:
-		case slices.Contains(parts, e.Name()), e.Name() == "groups.txt" && hasOnlyGroups(path):
+		case slices.Contains(parts, e.Name()):
 			if err := os.Remove(path); err != nil {
 				return err
 			}
