@@ -48,12 +48,10 @@ func equalItems[T any](a, b []T) bool {
 }
 
 // keptAccessWarnings names whom the state after admits although the backup does not. A restore of content has made after
-// of old. There is no warning if old is known to be at least as new as the backup.
+// of old. The list does not depend on which is newer, because an old image that has run looks like a newer state.
 func keptAccessWarnings(source backup.Header, old, content, after *fsm.View) []string {
 	predates := old.Predates(content)
 	switch {
-	case old.ClusterID == content.ClusterID && !predates:
-		return nil
 	case !restrictsAccess(old): // accessWarning and dirAccessWarning cover this
 		return nil
 	case lacksAccess(source) && predates:
@@ -66,11 +64,15 @@ func keptAccessWarnings(source backup.Header, old, content, after *fsm.View) []s
 	if len(admitted) == 0 {
 		return nil
 	}
-	age := "floe cannot tell whether the tokens and grants that stay are newer than the backup"
-	if predates {
-		age = "the tokens and grants that stay are older than the backup"
+	const remedy = "withdraw what should not work, or restore into empty directories with --with-access"
+	advice := "floe cannot tell whether the tokens and grants that stay are newer than the backup; " + remedy
+	switch {
+	case predates:
+		advice = "the tokens and grants that stay are older than the backup; " + remedy
+	case old.ClusterID == content.ClusterID: // empty directories would bring back what was withdrawn after the backup
+		advice = "the tokens and grants that stay have changed since the backup; if they come from an old image, withdraw what should not work"
 	}
-	warnings := []string{age + "; withdraw what should not work, or restore into empty directories with --with-access"}
+	warnings := []string{advice}
 	for _, text := range admitted {
 		warnings = append(warnings, "unlike in the backup, "+text)
 	}

@@ -26,6 +26,7 @@ const (
 	laggingDir = "older, with the backup's access"
 	equalDir   = "equal"
 	newerDir   = "newer"
+	rescuedDir = "an old image that has run, with a change of access"
 	formerDir  = "from before an earlier restore"
 	foreignDir = "of another cluster"
 )
@@ -151,6 +152,9 @@ func newAccessHistory(t *testing.T) *accessHistory {
 	h.withdrawnLater = append(h.withdrawnLater, certificateCredential(revokedAfter))
 	h.dirs[newerDir] = data
 
+	h.dirs[rescuedDir] = copyOfDir(t, h.dirs[olderDir])
+	h.run(t, h.dirs[rescuedDir], func(floe func(string) string) { floe("token add rescue --role cluster") })
+
 	foreign := &accessHistory{} // it has the latest change of all
 	foreign.run(t, h.dirs[foreignDir], func(floe func(string) string) {
 		floe("access grant cert:narrowed --publish private --yes")
@@ -235,11 +239,17 @@ func (h *accessHistory) checkOutput(t *testing.T, n restoredNode) {
 			named += line
 		}
 	}
-	if n.hadBackupsCluster() && named != "" {
-		t.Errorf("%s: the plan doubts a directory whose age is known: %s", n, named)
+	if n.isOneOf(olderDir, laggingDir, equalDir) && named != "" {
+		t.Errorf("%s: the plan doubts a directory that ends with the backup's access: %s", n, named)
+	}
+	if n.isOneOf(newerDir, rescuedDir) && (!strings.Contains(n.output, "have changed since the backup") || strings.Contains(n.output, "empty directories")) {
+		t.Errorf("%s: want the advice for a directory that may be newer: %s", n, n.output)
+	}
+	if n.kind == newerDir && !strings.Contains(named, "token:newest") || n.kind == rescuedDir && !strings.Contains(named, "token:removed") {
+		t.Errorf("%s: the plan omits a token that the backup lacks: %s", n, n.output)
 	}
 	for _, c := range h.refused {
-		want := n.isOneOf(formerDir, foreignDir) && c.worksIn(n.state)
+		want := !n.isOneOf(lostDir, emptyDir) && c.worksIn(n.state)
 		if strings.Contains(named, c.name) != want {
 			t.Errorf("%s: want the plan to name %q = %t: %s", n, c.name, want, n.output)
 		}
@@ -256,7 +266,8 @@ func (h *accessHistory) violation(t *testing.T, nodes []restoredNode) string {
 		newerWithoutFlag = newerWithoutFlag || n.kind == newerDir && !n.withAccess
 		onlyBackup = onlyBackup && n.withAccess && n.isOneOf(lostDir, emptyDir)
 	}
-	if !related && !onlyBackup {
+	rescued := slices.ContainsFunc(nodes, func(n restoredNode) bool { return n.kind == rescuedDir }) // its later clock wins
+	if rescued || !related && !onlyBackup {
 		return "" // checkOutput covers what the operator was told
 	}
 	v := formCluster(t, nodes)
@@ -280,7 +291,7 @@ func (h *accessHistory) violation(t *testing.T, nodes []restoredNode) string {
 func TestRestoreNeverBringsBackAccessThatWasWithdrawnBeforeTheBackup(t *testing.T) {
 	h := newAccessHistory(t)
 	var restored []restoredNode
-	for _, kind := range []string{lostDir, emptyDir, olderDir, laggingDir, equalDir, newerDir, formerDir, foreignDir} {
+	for _, kind := range []string{lostDir, emptyDir, olderDir, laggingDir, equalDir, newerDir, rescuedDir, formerDir, foreignDir} {
 		for _, withAccess := range []bool{false, true} {
 			n := h.restore(t, kind, withAccess)
 			h.checkOutput(t, n)
