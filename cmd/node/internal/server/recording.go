@@ -9,6 +9,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
+	"floe/transport/native"
 )
 
 // RecordingLine returns a stored event as a line for floe pub --replay. topic is nil if it is unknown.
@@ -47,8 +48,16 @@ type addressee struct{ Topic, Subscriber, Link *string }
 
 func recordingLine(to addressee, at time.Time, e proto.Event) []byte {
 	entries := map[string]string{}
+	var rawContext []byte // it overrides the entries, and so would hide an edit of them
 	for key, value := range e.Context.All() {
 		entries[string(key)] = string(value)
+		if !utf8.Valid(key) || !utf8.Valid(value) {
+			rawContext = e.Context
+		}
+	}
+	data, plain := native.Data(e.Encaps)
+	if !plain {
+		data = e.Encaps
 	}
 	line, _ := json.Marshal(struct { // cannot fail: any time in Unix nanoseconds has a year of four digits
 		Topic      *string `json:"topic,omitempty"` // hides that of Received, since "" is a valid name
@@ -57,8 +66,8 @@ func recordingLine(to addressee, at time.Time, e proto.Event) []byte {
 		Cost       *int32  `json:"cost,omitempty"` // the context has it
 		api.Received
 	}{Topic: to.Topic, Subscriber: to.Subscriber, Link: to.Link, Received: api.Received{
-		Operation: string(e.Operation), Mode: &e.Mode, Context: entries, RawContext: e.Context,
-		Data: e.Encaps, Encapsulation: true, Time: at.UTC(),
+		Operation: string(e.Operation), Mode: &e.Mode, Context: entries, RawContext: rawContext,
+		Data: data, Encapsulation: !plain, Time: at.UTC(),
 	}})
 	return append(line, '\n')
 }
