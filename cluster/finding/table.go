@@ -84,7 +84,7 @@ var table = []Entry{
 	},
 	{
 		Code:    EventsLost,
-		Meaning: "Events were lost in the last ten minutes, as when a durable subscriber outstayed `--keep`, floe removed a link or closed a frozen subscriber's connection, or the stream between two nodes broke.",
+		Meaning: "Events were lost in the last ten minutes, as when a durable subscriber outstayed `--keep`, or floe removed a link or closed a frozen subscriber's connection. If the stream between two nodes broke, subscribers may have missed events.",
 		Risk:    "The events are gone. A removed subscriber or link also misses all later events.",
 		Remedy:  "Run `floe status`, or read the log once the report has ended. Subscribe again or repeat `floe link`, and publish the events again.",
 	},

@@ -167,7 +167,7 @@ func (n *Native) reportLoss(node string, cause error) {
 	n.losses[node] = loss{time.Now(), cause}
 }
 
-// Losses names the nodes whose events this node's subscribers have missed in the last ten minutes, because a stream
+// Losses names the nodes whose events this node's subscribers may have missed in the last ten minutes, because a stream
 // broke or timed out. A node that has restarted or left is not among them.
 func (n *Native) Losses() (problems []string) {
 	n.mu.Lock()

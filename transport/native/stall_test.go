@@ -202,7 +202,7 @@ func TestBrokenStreamIsALossUnlessTheOtherNodeHasRestarted(t *testing.T) {
 				time.Sleep(time.Second)
 				net.setCut("n1", false)
 				time.Sleep(3 * time.Second)
-				if got := fmt.Sprint(n2.Losses()); strings.Contains(got, "of node n2 missed any events that were published on node n1") != c.lost {
+				if got := fmt.Sprint(n2.Losses()); strings.Contains(got, "of node n2 may have missed events that were published on node n1") != c.lost {
 					t.Errorf("losses: %s", got)
 				}
 				time.Sleep(lossShown)

@@ -9,7 +9,7 @@ import (
 )
 
 // brokenStreamText is part of the problem about the events that a broken stream between two nodes has lost.
-const brokenStreamText = "missed any events that were published on node"
+const brokenStreamText = "events that were published on node"
 
 // NATSGapsReported checks that floe status reported each gap: messages that a subscriber missed between two others of
 // the same publisher. Both clients stayed connected throughout a gap, so no restart explains it.

@@ -9,7 +9,7 @@ import (
 )
 
 func TestGapOfAConnectedNATSSubscriberMustBeReported(t *testing.T) {
-	const report = "the NATS and HTTP subscribers of node n2 missed any events that were published on node "
+	const report = "the NATS and HTTP subscribers of node n2 may have missed events that were published on node "
 	for name, c := range map[string]struct {
 		got     []int
 		problem string

@@ -49,6 +49,7 @@ func TestNATSReportsEachViolationUnderItsVerdict(t *testing.T) {
 		"twice":              {deliver(1, "n2"), once},
 		"never published":    {lose(0), once},
 		"reordered":          {func(r *run) { r.Records[6], r.Records[7] = r.Records[7], r.Records[6] }, order},
+		"late for the group": {func(r *run) { r.Records[8], r.Records[9] = r.Records[9], r.Records[8] }, none},
 		"two members":        {deliver(2, "n2"), group},
 		"two responders":     {deliver(3, "n2"), group},
 		"wrong reply":        {func(r *run) { r.Records[3].Reply = "p 3" }, reply},
