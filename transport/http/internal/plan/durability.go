@@ -23,13 +23,14 @@ func (t Transition) mayHaveDurableEvents(topic string) bool {
 	return t.Before.MayHaveDurableEvents(topic, t.Now)
 }
 
-// weakens reports whether the new policy may discard a queued durable event that the old one kept. If durability ends,
-// the old Keep and Retry still apply to those events.
-func weakens(old, next fsm.Policy) bool {
+// weakens reports whether the new policy may discard a queued durable event of a topic that the old one kept. If durability
+// ends, the old Keep and Retry still apply to those events. Neither discards the events of a queue group.
+func weakens(topic *topics.Topic, old, next fsm.Policy) bool {
 	expiresSooner := next.MaxAge > 0 && (old.MaxAge == 0 || next.MaxAge < old.MaxAge)
 	endsRetry := old.Retry > 0 && next.Retry == 0
 	givesUpSooner := next.Durable && (next.Keep < old.Keep || endsRetry)
-	return expiresSooner || givesUpSooner
+	onlyGroups := len(topic.Groups()) == len(topic.Subscriptions) && !hasRemoteLink(topic)
+	return expiresSooner || givesUpSooner && !onlyGroups
 }
 
 // atRisk counts the queued events of the topics whose policy weakens.
@@ -41,7 +42,7 @@ func (t Transition) atRisk(ctx context.Context) (all []api.Discarded) {
 		}
 		old, next := t.Before.PolicyOf(topic.Name), t.After.PolicyOf(topic.Name)
 		shortensEnded := !old.Durable && next.Durable && t.Before.MayHaveDurableEvents(topic.Name, t.Now+int64(next.Keep))
-		if shortensEnded || weakens(old, next) && t.mayHaveDurableEvents(topic.Name) {
+		if shortensEnded || weakens(topic, old, next) && t.mayHaveDurableEvents(topic.Name) {
 			weakened = append(weakened, backlogs{topic, allReceivers})
 		}
 	}
@@ -53,8 +54,10 @@ func (t Transition) atRisk(ctx context.Context) (all []api.Discarded) {
 	return all
 }
 
-func hasQueues(t *topics.Topic) bool {
-	return len(t.Subscriptions) > 0 || slices.ContainsFunc(t.Links, func(l topics.Link) bool { return l.Remote != nil })
+func hasQueues(t *topics.Topic) bool { return len(t.Subscriptions) > 0 || hasRemoteLink(t) }
+
+func hasRemoteLink(t *topics.Topic) bool {
+	return slices.ContainsFunc(t.Links, func(l topics.Link) bool { return l.Remote != nil })
 }
 
 func riskWarning(d api.Discarded) string {

@@ -237,6 +237,18 @@ func TestPlanWarnsOfWeakerDeliveryAndOfTokens(t *testing.T) {
 	}
 }
 
+func TestOnlyAShorterMaxAgeRisksTheEventsOfAQueueGroup(t *testing.T) {
+	strong := fsm.Policy{Pattern: "a", Durable: true, Keep: 2 * time.Hour, Retry: time.Hour}
+	before := stateOf(t, fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: strong}, fsm.AddGroup{Topic: "a", Name: "g"})
+	for maxAge, atRisk := range map[time.Duration]bool{0: false, time.Hour: true} {
+		weak := fsm.Policy{Pattern: "a", Durable: true, Keep: time.Hour, MaxAge: maxAge}
+		p := transition(before, after(t, before, fsm.SetPolicy{Policy: weak})).Plan(t.Context())
+		if strings.Contains(fmt.Sprint(p.Warnings), "may discard") != atRisk || p.NeedsConsent() != atRisk {
+			t.Errorf("%v: %+v", weak, p)
+		}
+	}
+}
+
 func TestUncountedDurableBacklogNeedsConsent(t *testing.T) {
 	before := stateOf(t, fsm.CreateTopic{Name: "a"}, subscribe("a", "s"), fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
 	ctx, cancel := context.WithCancel(t.Context())
