@@ -175,6 +175,9 @@ func (p *process) run(in *instance) {
 		defer close(in.done)
 		left, err := in.node.Run(ctx)
 		in.release()
+		if in.temporary != "" { // its directory is gone
+			left.Saved = 0
+		}
 		if outdated, ok := errors.AsType[server.OutdatedReplicaError](err); ok {
 			err = p.rejoin(ctx, in, outdated)
 			if err == nil {
