@@ -20,7 +20,7 @@ import (
 
 func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 	want := apitest.Files("graph.txt", "create A\ncreate B\ncreate lab.x\ncreate lab.y\nlink A B 1\nlink A east/X 3\nlink A lab.x 0\nlink lab.x lab.y 0\n",
-		"routes.txt", routeToB, "meids.txt", twoMEIDs, "clusters.txt", "clusters add east h1:1,h2:7400\n",
+		"groups.txt", "group none\n", "routes.txt", routeToB, "meids.txt", twoMEIDs, "clusters.txt", "clusters add east h1:1,h2:7400\n",
 		"policies.txt", `policy set "a;\"b.>" --durable --keep 1h`+"\n",
 		"access.txt", "access default allow\naccess grant 10.0.0.1/32 --subscribe A\naccess grant token:ci --publish \"a.*\" --publish b\n")
 	configured(t).wantExport(t, want.Files)
@@ -29,7 +29,7 @@ func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 	if got := w.ApplyFiles(t, apitest.Pruning(empty)); got.Index != 1 || got.Warnings != nil {
 		t.Errorf("the export of an empty cluster: %+v", got)
 	}
-	for _, table := range []string{empty.Files[1].Text, "newrt|start\nnewrt|end|0\n"} {
+	for _, table := range []string{empty.Files[2].Text, "newrt|start\nnewrt|end|0\n"} {
 		if w.ApplyFiles(t, apitest.Files("routes", table, "meids", oneMEID)); !w.group.View().Routes.MapOnly {
 			t.Errorf("%q loaded an empty table", table)
 		}
@@ -150,7 +150,7 @@ func TestReviewedPlanHoldsAcrossAnInterruptionButNotAnotherDiff(t *testing.T) {
 	w.group.Intercept(nil)
 	w.group.Fail(nil)
 	w.ApplyFiles(t, req)
-	if got := w.export(t); got[0].Text != "create A\ncreate N\n" || got[1].Text != routeOut {
+	if got := w.export(t); got[0].Text != "create A\ncreate N\n" || got[2].Text != routeOut {
 		t.Errorf("after the second run: %v", got)
 	}
 }
@@ -275,7 +275,7 @@ func TestReviewedRoutesAreNotLoadedOverAChangeBetweenTwoSteps(t *testing.T) {
 		w.ApplyFiles(t, apitest.Files("r", "updatert|start\nmse|2000|-1|h:2\nupdatert|end|1\n"))
 		return nil
 	})
-	if _, body, _ := w.Do(t, "POST", "/v1/apply/files", req); !strings.Contains(w.export(t)[1].Text, "mse|2000") {
+	if _, body, _ := w.Do(t, "POST", "/v1/apply/files", req); !strings.Contains(w.export(t)[2].Text, "mse|2000") {
 		t.Errorf("the route that nobody reviewed is gone: %s", body)
 	}
 }
