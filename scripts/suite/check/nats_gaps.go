@@ -2,14 +2,16 @@ package check
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"floe/scripts/suite/history"
 )
 
-// brokenStreamText is part of the problem about the events that a broken stream between two nodes has lost.
-const brokenStreamText = "events that were published on node"
+// brokenStreamText is part of the problem about the events that a broken stream between two nodes has lost. Releases up to
+// v0.10.0 word it differently.
+const brokenStreamText = `of node %s (may have missed|missed any) events that were published on node %s `
 
 // NATSGapsReported checks that floe status reported each gap: messages that a subscriber missed between two others of
 // the same publisher. Both clients stayed connected throughout a gap, so no restart explains it.
@@ -58,12 +60,12 @@ func NATSGapsReported(run NATSRun, notes []history.Event) Verdict {
 // that ended the gap. The report ends with the subscriber's node.
 func (run NATSRun) isGapReported(missed, next NATSRecord, notes []history.Event) bool {
 	endsReport := func(f Fault) bool { return f.mayExit() && f.affects(next.Node) && f.End > next.End }
-	text := fmt.Sprintf("of node %s %s %s ", next.Node, brokenStreamText, missed.Node)
+	report := regexp.MustCompile(fmt.Sprintf(brokenStreamText, regexp.QuoteMeta(next.Node), regexp.QuoteMeta(missed.Node)))
 	return slices.ContainsFunc(run.Faults, endsReport) || slices.ContainsFunc(notes, func(e history.Event) bool {
 		if e.Func != StatusNote || e.Time < missed.Start {
 			return false
 		}
 		problems := strings.Join(e.Value.Problems, " ")
-		return strings.Contains(problems, text) || strings.Contains(problems, "queued events were dropped")
+		return report.MatchString(problems) || strings.Contains(problems, "queued events were dropped")
 	})
 }
