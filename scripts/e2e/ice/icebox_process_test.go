@@ -142,6 +142,27 @@ func TestIceGridShowsLogAndRestartsService(t *testing.T) {
 	contains(t, grid.Admin(t, "server show Bus log"), "floe: stopping", "listening")
 }
 
+func TestOnlyAPersistentServiceReportsSavedEvents(t *testing.T) {
+	t.Parallel()
+	for kind, saves := range map[string]bool{"IceStorm.Transient=0": true, "IceStorm.Transient=1": false} {
+		config := boxConfig(t, floetest.NewIP(t), kind)
+		box := startBox(t, floetest.Binary(), config)
+		for _, command := range []string{"create T", "policy set T --durable", "group add T g", "pub T one"} {
+			floetest.Eventually(t, floetest.Patience, func() error {
+				if o := floetest.Floe(t, append(strings.Fields(command), config)...); o.Exit != 0 {
+					return fmt.Errorf("%s: %v", command, o)
+				}
+				return nil
+			})
+		}
+		box.Stop()
+		output := fmt.Sprint(box.Lines(), box.Stderr())
+		if !strings.Contains(output, "left undelivered") || strings.Contains(output, "saved for delivery") != saves {
+			t.Errorf("%s: %s", kind, output)
+		}
+	}
+}
+
 func TestCommandsFindNodeByIceConfiguration(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"IceStorm.Transient=0", "IceStorm.Transient=1"} {
