@@ -25,25 +25,25 @@ require (
 	github.com/peterh/liner v1.2.3 // the shell: history and completion
 	github.com/prometheus/client_golang v1.25.0 // /metrics
 	github.com/prometheus/client_model v0.6.3 // filters /metrics by grant
-	github.com/prometheus/common v0.72.0 // tests: reads metrics back
+	github.com/prometheus/common v0.75.0 // tests: reads metrics back
 	github.com/rogpeppe/go-internal v1.16.0 // tests: testscript, command line sessions as files
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // tests: validates responses against them
 	github.com/spf13/cobra v1.10.2 // subcommands, help and completion
 	github.com/spf13/pflag v1.0.10 // cobra's flags, whose values floe checks itself
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // encrypted PEM keys for IceSSL
-	go.etcd.io/bbolt v1.5.0 // the database of the log: its check and its figures
+	go.etcd.io/bbolt v1.5.1 // the database of the log: its check and its figures
 	go.uber.org/goleak v1.3.0 // tests: no goroutine is left behind
-	go.yaml.in/yaml/v3 v3.0.5 // the file of the old route manager is YAML; the maintained reader of it, without dependencies
-	golang.org/x/mod v0.43.0 // tests: orders versions
+	go.yaml.in/yaml/v3 v3.0.6 // the file of the old route manager is YAML; the maintained reader of it, without dependencies
+	golang.org/x/mod v0.44.0 // tests: orders versions
 	golang.org/x/net v0.65.0 // multicast for IceDiscovery; tests: checks that the in-memory network implements net.Conn
 	golang.org/x/sync v0.25.0 // concurrent lookups of one name share a query
 	golang.org/x/sys v0.51.0 // system calls: direct writes to sockets, network namespaces for failure runs
 	golang.org/x/term v0.49.0 // terminal detection and size
 	golang.org/x/text v0.45.0 // decodes UTF-16 configuration files
 	golang.org/x/time v0.16.0 // limits the rate of RMR registrations
-	golang.org/x/tools v0.53.0 // tests: loads packages for the mutation tester
+	golang.org/x/tools v0.54.0 // tests: loads packages for the mutation tester
 	pgregory.net/rapid v1.3.0 // tests: models with random operations
-	software.sslmate.com/src/go-pkcs12 v0.7.4 // PKCS#12 files for IceSSL
+	software.sslmate.com/src/go-pkcs12 v0.8.0 // PKCS#12 files for IceSSL
 )
 
 require (
@@ -72,6 +72,7 @@ require (
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/nats-io/nkeys v0.4.16 // indirect
 	github.com/nats-io/nuid v1.0.1 // indirect
+	github.com/pandatix/go-abnf v0.5.5 // indirect
 	github.com/pb33f/ordered-map/v2 v2.3.1 // indirect
 	github.com/pbnjay/memory v0.0.0-20210728143218-7b4eea64cf58 // indirect
 	github.com/prometheus/procfs v0.22.0 // indirect
