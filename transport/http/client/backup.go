@@ -18,21 +18,19 @@ func (c *Client) Backup(ctx context.Context, to io.Writer) (backup.Header, int64
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
 	r := request{method: http.MethodGet, path: "/v1/backup"}
+	r.fromMember = c.prefersMember(r)
 	var response *http.Response
 	var from string
-	err := c.preferMember(ctx, r, func(address string, r request, left int) error {
-		// The download may need the entire timeout, so find a live node first.
+	err := c.sendToLiveNode(ctx, r, func(address string, r request) (err error) {
 		from = address
-		err := c.try(ctx, address, request{method: http.MethodGet, path: "/healthz"}, left, nil)
-		if err == nil {
-			response, err = c.start(ctx, address, r)
-		}
+		response, err = c.start(ctx, address, r)
 		return err
 	})
 	if err != nil {
 		return backup.Header{}, 0, err
 	}
 	defer response.Body.Close()
+	c.report(response.Header)
 	return backup.Copy(to, c.receiving(response, downloadReader{response.Body, from, r}))
 }
 

@@ -8,11 +8,14 @@
 //   - [Client.Topics] lists the topics, and [Client.Watch] reports each change to the configuration.
 //   - [Client.Close] closes idle connections.
 //
-// A client tries the configured nodes in order. It skips a node that refuses the connection immediately, and an
-// unresponsive one after its share of the timeout. Later calls and streams start at the address after an unresponsive
-// node, so keep one client for all calls. Before it sends a change, it checks that the node responds, so that a dead
-// node is reported as unreachable rather than as an unknown outcome. A proxy's 502, 503 or 504 counts as a broken
-// connection.
+// Failover has one rule: the client tries the next address when a node fails or has had its share of the time, keeps
+// waiting for the earlier nodes, and takes the first response. A share is [DefaultTimeout], or the call's timeout if
+// that is shorter, divided by the number of addresses. A proxy's 502, 503 or 504 counts as a broken connection.
+//
+// A change, an upload or a backup sends a health check in that way, and then goes to the node that responded. So a dead
+// node is reported as unreachable rather than as an unknown outcome. After a failure, a subscription, a watch or a
+// publisher repeats the rule until the timeout has passed. Later calls start at the address after an unresponsive node,
+// so keep one client for all calls.
 //
 // Use errors.As to get the *[api.Error] from an error, and act on its Kind. An error of kind [api.Unreachable] also
 // wraps the *net.OpError that caused it, if there is one.
@@ -127,7 +130,7 @@ type request struct {
 	body         any         // may be nil; a string or an upload is sent unchanged, anything else as JSON
 	change       bool
 	undo         string // the value of undoHeader, if any
-	fromMember   bool   // reject the response of a node that is in no cluster; see preferMember
+	fromMember   bool   // reject the response of a node that is in no cluster; see prefersMember
 }
 
 // call sends r, with failover, and decodes the response into out.
@@ -135,89 +138,67 @@ func (c *Client) call(ctx context.Context, r request, out any) error {
 	if c.plan != nil && r.change {
 		return c.requestPlan(ctx, r)
 	}
-	if r.method == http.MethodGet && !c.isLocalRead(r) {
-		return c.readFirst(ctx, r, out)
-	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
-	return c.preferMember(ctx, r, func(address string, r request, left int) error { return c.try(ctx, address, r, left, out) })
+	r.fromMember = c.prefersMember(r)
+	if !r.change && sizeOf(r.body) == 0 {
+		return c.readFirst(ctx, r, out)
+	}
+	return c.sendToLiveNode(ctx, r, func(address string, r request) error { return c.sendChange(ctx, address, r, out) })
 }
 
-// failover tries the addresses in order, from c.first on, until one succeeds or fails in a way that
-// another node would too. left counts the untried addresses, including this one.
-func (c *Client) failover(ctx context.Context, try func(address string, left int) error) error {
-	var failed []error
-	r := c.newRotation()
-	for left := len(c.config.Addresses); left > 0; left-- {
-		err := try(c.currentAddress(&r), left)
-		if err == nil {
-			return nil
-		}
-		failed = append(failed, err)
-		if !canFailOver(err) || ctx.Err() != nil {
-			break
-		}
-		r.next++
-	}
-	return combineErrors(failed)
-}
+var errNoMember = errors.New("the node is in no cluster")
 
-// try sends r to one node, with an equal share of the remaining time among the left untried nodes. A change is preceded
-// by a health check within that share, and may then use all the remaining time.
-func (c *Client) try(ctx context.Context, address string, r request, left int, out any) error {
-	share, cancel := context.WithTimeout(ctx, c.share(ctx, left))
-	defer cancel()
-	if !r.change {
-		return c.send(share, address, r, out)
-	}
-	if err := c.send(share, address, request{method: http.MethodGet, path: "/healthz"}, nil); err != nil {
-		return err
-	}
-	return c.sendChange(ctx, address, r, out)
-}
-
-// share returns one node's share of the time until ctx's deadline.
-func (c *Client) share(ctx context.Context, left int) time.Duration {
-	deadline, _ := ctx.Deadline()
-	return max(time.Until(deadline)/time.Duration(left), time.Millisecond)
+// prefersMember reports whether a node responds to r from its local replica, and there is a choice of nodes. A node that
+// is in no cluster still describes the one that it last knew, so its response counts only if no member gives one.
+func (c *Client) prefersMember(r request) bool {
+	local := c.config.Stale || r.path == "/v1/status" || r.path == "/v1/members"
+	return local && !r.change && len(c.config.Addresses) > 1
 }
 
 func (c *Client) send(ctx context.Context, address string, r request, out any) error {
-	body, err := c.fetch(ctx, address, r)
+	response, err := c.fetch(ctx, address, r)
 	if err != nil {
 		return err
 	}
-	return decode(address, body, out)
+	return c.decode(address, response, out)
 }
 
-// fetch sends a request and returns the body of the response.
-func (c *Client) fetch(ctx context.Context, address string, r request) ([]byte, error) {
+// reply is a complete response with a status of 2xx.
+type reply struct {
+	header http.Header
+	body   []byte
+}
+
+// fetch sends a request and reads the response.
+func (c *Client) fetch(ctx context.Context, address string, r request) (reply, error) {
 	response, err := c.start(ctx, address, r)
 	if err != nil {
-		return nil, err
+		return reply{}, err
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, int64(c.answerLimit)+1))
 	if err != nil {
 		c.skipIfSilent(address, err)
-		return nil, transportError(address, r, err)
+		return reply{}, transportError(address, r, err)
 	}
 	if len(body) > c.answerLimit {
-		return nil, errorf(api.TooLarge, "%s: the response is over the limit of %d bytes", address, c.answerLimit)
+		return reply{}, errorf(api.TooLarge, "%s: the response is over the limit of %d bytes", address, c.answerLimit)
 	}
-	return body, nil
+	return reply{response.Header, body}, nil
 }
 
-// decode stores the body of a response in out, which may be nil or a *[]byte.
-func decode(address string, body []byte, out any) error {
+// decode reports the headers of a response, and stores its body in out, which may be nil or a *[]byte.
+func (c *Client) decode(address string, response reply, out any) error {
+	c.report(response.header)
 	if out == nil {
 		return nil
 	}
 	if text, ok := out.(*[]byte); ok {
-		*text = body
+		*text = response.body
 		return nil
 	}
-	if err := json.Unmarshal(body, out); err != nil {
+	if err := json.Unmarshal(response.body, out); err != nil {
 		return errorf(api.Internal, "%s: cannot decode the response: %v", address, err)
 	}
 	return nil
@@ -251,10 +232,6 @@ func (c *Client) start(ctx context.Context, address string, r request) (*http.Re
 	if r.fromMember && response.Header.Get("Floe-Member") == "false" {
 		defer response.Body.Close()
 		return nil, &api.Error{Kind: api.NotReady, Message: address + ": " + errNoMember.Error(), Cause: errNoMember}
-	}
-	c.reportStale(response.Header)
-	if nodes := response.Header.Get("Floe-Behind"); nodes != "" && c.config.OnBehind != nil {
-		c.config.OnBehind(strings.Split(nodes, ","))
 	}
 	return response, nil
 }
@@ -338,8 +315,11 @@ func encode(body any) (io.Reader, string, error) {
 	return bytes.NewReader(b), "application/json", err
 }
 
-// reportStale calls Config.OnStale if the headers mark the read as stale.
-func (c *Client) reportStale(h http.Header) {
+// report calls Config.OnBehind and Config.OnStale for the headers of the response that a call uses.
+func (c *Client) report(h http.Header) {
+	if nodes := h.Get("Floe-Behind"); nodes != "" && c.config.OnBehind != nil {
+		c.config.OnBehind(strings.Split(nodes, ","))
+	}
 	if c.config.OnStale == nil || h.Get("Floe-Node") == "" {
 		return
 	}
@@ -454,12 +434,9 @@ func canFailOver(err error) bool {
 	return e.Elsewhere
 }
 
-// combineErrors reduces the errors of the nodes that were tried to one. It prefers an error that stopped the failover,
-// then the first error response of a node, and otherwise joins the messages of the unreachable nodes.
+// combineErrors reduces the errors of the nodes that were tried to one. It prefers the first error response of a node,
+// and otherwise joins the messages of the unreachable nodes.
 func combineErrors(failed []error) error {
-	if n := len(failed); n > 0 && !canFailOver(failed[n-1]) {
-		return failed[n-1]
-	}
 	var texts []string
 	for _, err := range failed {
 		if !errors.Is(err, errNoResponse) {

@@ -12,14 +12,14 @@ import (
 // EventPublisher is like [Publisher] for events that may differ in every field, such as those of a recording.
 type EventPublisher struct {
 	client   *Client
-	rotation rotation
+	rotation *rotation
 	body     bytes.Buffer // reused for each batch
 }
 
 // NewEventPublisher returns a publisher that uses the first node that accepts it.
 func (c *Client) NewEventPublisher(ctx context.Context) (*EventPublisher, error) {
-	p := &EventPublisher{client: c}
-	if err := c.selectNode(ctx, &p.rotation, linesRequest("")); err != nil {
+	p := &EventPublisher{client: c, rotation: c.newRotation()}
+	if err := c.selectNode(ctx, p.rotation, linesRequest("")); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -44,7 +44,7 @@ func (p *EventPublisher) Publish(ctx context.Context, events []api.Publish) (int
 		}
 		size = body.Len()
 	}
-	return p.client.publishBatch(ctx, &p.rotation, linesRequest(""), linesRequest(body.String()[:size]), n)
+	return p.client.publishBatch(ctx, p.rotation, linesRequest(""), linesRequest(body.String()[:size]), n)
 }
 
 func linesRequest(body string) request {

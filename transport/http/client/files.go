@@ -57,9 +57,9 @@ func (c *Client) readUndo(address string, response *http.Response) error {
 	return &undoFile{content, response.Header.Get(undoHeader)}
 }
 
-// sendChange sends a change, and again if the node first wants an undo file saved.
+// sendChange sends a change or an upload, and again if the node first wants an undo file saved.
 func (c *Client) sendChange(ctx context.Context, address string, r request, out any) error {
-	if c.config.SaveUndo == nil {
+	if !r.change || c.config.SaveUndo == nil {
 		return c.send(ctx, address, r, out)
 	}
 	r.undo = "ask"

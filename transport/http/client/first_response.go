@@ -2,93 +2,108 @@ package client
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"slices"
 	"time"
 )
 
-// firstResponse gets a read or a stream from the first node that serves it within the client's timeout.
+// firstResponse implements the rule for failover; see the package comment.
 //
-// Like failover, it tries the next address when a node fails or has had its share of the time. But it keeps waiting for
-// the earlier nodes, because a slow one may be healthy: a read waits for an election, and a node confirms a stream only
-// after it has waited for its silent peers. A health check cannot tell the two apart, since a node that is still loading
-// its data passes it.
+// It keeps waiting for a slow node, because that node may be healthy: a read waits for an election, and a node confirms
+// a stream only after it has waited for its silent peers.
 type firstResponse[T any] struct {
 	client *Client
-	// request sends the request to one node. It must return after within, or when ctx is done.
-	request func(ctx context.Context, address string, within time.Duration) (T, error)
-	// discard releases a result that came too late.
+	// ask sends a request to one node. It must return by the deadline, or when ctx is done.
+	ask func(ctx context.Context, address string, r request, deadline time.Time) (T, error)
+	// use, if not nil, is called for one node at a time after it has responded. An error counts as that node's failure.
+	use func(address string, r request) error
+	// discard, if not nil, releases a result that came too late.
 	discard func(T)
 }
 
 // attempt is the request to one node.
 type attempt[T any] struct {
+	index   int // of the address
 	address string
+	request request
 	cancel  context.CancelFunc
 	// result and err may be read once the attempt has been received from its channel.
 	result T
 	err    error
 }
 
-// await tries the addresses, starting at from. The caller must cancel the attempt that it returns.
-func (f firstResponse[T]) await(ctx context.Context, from rotation) (*attempt[T], error) {
+// await tries the addresses, starting at from, and moves from to the one that served r. The caller must cancel ctx or
+// the attempt that it returns.
+func (f firstResponse[T]) await(ctx context.Context, from *rotation, r request) (*attempt[T], error) {
 	c := f.client
-	deadline := time.Now().Add(c.config.Timeout)
+	from.tried = time.Now()
+	deadline := from.tried.Add(c.config.Timeout)
 	if callers, ok := ctx.Deadline(); ok && callers.Before(deadline) {
 		deadline = callers
 	}
-	left := len(c.config.Addresses)
-	finished := make(chan *attempt[T], left)
-	var started, pending []*attempt[T] // in the order of their start
+	all := make([]*attempt[T], len(c.config.Addresses))
+	for i := range all {
+		index := (from.next + i) % len(all)
+		all[i] = &attempt[T]{index: index, address: c.config.Addresses[index], request: r}
+	}
+	finished := make(chan *attempt[T], len(all))
+	var pending []*attempt[T] // in the order of their start
 	defer func() { f.abandon(pending, finished) }()
-	for left > 0 || len(pending) > 0 {
+	for untried := all; len(untried) > 0 || len(pending) > 0; {
 		var shareOver <-chan time.Time
-		if left > 0 {
-			within := max(time.Until(deadline), time.Millisecond)
-			a := f.begin(ctx, c.currentAddress(&from), within, finished)
-			started = append(started, a)
-			pending = append(pending, a)
-			shareOver = time.After(within / time.Duration(left))
-			from.next++
-			left--
+		if len(untried) > 0 {
+			f.begin(ctx, untried[0], deadline, finished)
+			pending = append(pending, untried[0])
+			untried = untried[1:]
+			shareOver = time.After(min(deadline.Sub(from.tried), DefaultTimeout) / time.Duration(len(all)))
 		}
+		var a *attempt[T]
 		select {
 		case <-shareOver:
-		case a := <-finished:
-			i := slices.Index(pending, a)
-			pending = slices.Delete(pending, i, i+1)
-			if a.err == nil {
-				if overtookOthers := i > 0; overtookOthers {
-					c.skip(pending[i-1].address)
-				}
-				return a, nil
-			}
-			if !canFailOver(a.err) {
-				return nil, a.err
-			}
-			if ctx.Err() != nil {
-				left = 0
-			}
+			continue
+		case a = <-finished:
+		}
+		i := slices.Index(pending, a)
+		pending = slices.Delete(pending, i, i+1)
+		if overtookOthers := a.err == nil && i > 0; overtookOthers {
+			c.skip(pending[i-1].address)
+		}
+		if a.err == nil && f.use != nil {
+			a.err = f.use(a.address, a.request)
+		}
+		switch {
+		case a.err == nil:
+			from.next = a.index
+			return a, nil
+		case !canFailOver(a.err):
+			return nil, a.err
+		case ctx.Err() != nil:
+			untried = nil
+		case errors.Is(a.err, errNoMember): // its response will do after the other nodes have had their turn
+			a.request.fromMember = false
+			untried = append(untried, a)
 		}
 	}
 	var failed []error
-	for _, a := range started {
-		failed = append(failed, a.err)
+	for _, a := range all {
+		if a.err != nil {
+			failed = append(failed, a.err)
+		}
 	}
 	return nil, combineErrors(failed)
 }
 
 // begin starts an attempt, which is sent to finished when it has a result.
-func (f firstResponse[T]) begin(ctx context.Context, address string, within time.Duration, finished chan<- *attempt[T]) *attempt[T] {
-	ctx, cancel := context.WithCancel(ctx)
-	a := &attempt[T]{address: address, cancel: cancel}
+func (f firstResponse[T]) begin(ctx context.Context, a *attempt[T], deadline time.Time, finished chan<- *attempt[T]) {
+	ctx, a.cancel = context.WithCancel(ctx)
 	go func() {
-		a.result, a.err = f.request(ctx, address, within)
+		a.result, a.err = f.ask(ctx, a.address, a.request, deadline)
 		if a.err != nil {
-			cancel()
+			a.cancel()
 		}
 		finished <- a
 	}()
-	return a
 }
 
 // abandon ends the pending attempts, and discards the results of those that succeeded meanwhile.
@@ -97,44 +112,43 @@ func (f firstResponse[T]) abandon(pending []*attempt[T], finished <-chan *attemp
 		a.cancel()
 	}
 	for range pending {
-		if a := <-finished; a.err == nil {
+		if a := <-finished; a.err == nil && f.discard != nil {
 			f.discard(a.result)
 		}
 	}
 }
 
-// readFirst decodes the first node's response to a read into out.
+// readFirst decodes the first response to r into out. ctx must have the call's deadline.
 func (c *Client) readFirst(ctx context.Context, r request, out any) error {
-	read := func(ctx context.Context, address string, within time.Duration) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, within)
-		defer cancel()
+	read := func(ctx context.Context, address string, r request, _ time.Time) (reply, error) {
 		return c.fetch(ctx, address, r)
 	}
-	first, err := firstResponse[[]byte]{client: c, request: read, discard: func([]byte) {}}.await(ctx, c.newRotation())
+	first, err := firstResponse[reply]{client: c, ask: read}.await(ctx, c.newRotation(), r)
 	if err != nil {
 		return err
 	}
-	first.cancel()
-	return decode(first.address, first.result, out)
+	return c.decode(first.address, first.result, out)
 }
 
-// openFirst opens an event stream or a trace on the first node that confirms it, starting at from.
-func (c *Client) openFirst(ctx context.Context, from rotation, what string, r request) (*lineStream, error) {
-	open := func(ctx context.Context, address string, within time.Duration) (*lineStream, error) {
-		lines, err := c.openLines(ctx, address, what, r, within)
-		if err != nil {
-			return nil, err
-		}
-		if err := lines.confirm(); err != nil {
-			lines.close()
-			return nil, err
-		}
-		return lines, nil
+// sendToLiveNode calls send for the first node that passes a health check. ctx must have the call's deadline.
+func (c *Client) sendToLiveNode(ctx context.Context, r request, send func(address string, r request) error) error {
+	check := func(ctx context.Context, address string, _ request, _ time.Time) (reply, error) {
+		return c.fetch(ctx, address, request{method: http.MethodGet, path: "/healthz"})
 	}
-	first, err := firstResponse[*lineStream]{client: c, request: open, discard: (*lineStream).close}.await(ctx, from)
+	_, err := firstResponse[reply]{client: c, ask: check, use: send}.await(ctx, c.newRotation(), r)
+	return err
+}
+
+// streamOpener opens a stream on one node, which must respond by the deadline.
+type streamOpener func(ctx context.Context, address string, r request, deadline time.Time) (*lineStream, error)
+
+// openFirst opens a stream on the first node that serves it, starting at from.
+func (c *Client) openFirst(ctx context.Context, from *rotation, r request, open streamOpener) (*lineStream, error) {
+	first, err := firstResponse[*lineStream]{client: c, ask: open, discard: (*lineStream).close}.await(ctx, from, r)
 	if err != nil {
 		return nil, err
 	}
 	first.result.cancel = first.cancel // which also ends the context that openLines derived
+	c.report(first.result.header)
 	return first.result, nil
 }

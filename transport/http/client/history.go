@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"floe/transport/http/api"
 )
@@ -64,7 +65,7 @@ type Watch struct {
 	client   *Client
 	ctx      context.Context // the context passed to Client.Watch
 	from     string          // the index after which to resume; "" means the current index
-	rotation rotation
+	rotation *rotation
 	open     *watchStream // nil while disconnected
 }
 
@@ -82,28 +83,45 @@ func (c *Client) Watch(ctx context.Context, from *uint64) *Watch {
 // rejects the watch, or if no node serves it within the client's timeout. Once the watch's context is done, the error is
 // that of the context.
 func (w *Watch) Next() (WatchEvent, error) {
-	for {
-		ev, err := w.once()
-		if err == nil {
-			w.rotation.succeeded()
-			w.from = strconv.FormatUint(ev.Index, 10)
-			return ev, nil
-		}
-		w.Close()
-		if retry := w.client.advance(w.ctx, &w.rotation, err); !retry {
-			return WatchEvent{}, cmp.Or(w.ctx.Err(), err)
-		}
+	var ev WatchEvent
+	pass := func() (err error) {
+		ev, err = w.once()
+		return err
 	}
+	err := w.client.retry(w.ctx, w.rotation, pass(), pass)
+	if err != nil {
+		return WatchEvent{}, cmp.Or(w.ctx.Err(), err)
+	}
+	w.from = strconv.FormatUint(ev.Index, 10)
+	return ev, nil
 }
 
+// once reads an event, and first connects if necessary. After a failure, the next node is tried first.
 func (w *Watch) once() (WatchEvent, error) {
 	if w.open == nil {
-		var err error
-		if w.open, err = w.client.watch(w.ctx, w.client.currentAddress(&w.rotation), w.from); err != nil {
+		lines, err := w.connect()
+		if err != nil {
 			return WatchEvent{}, err
 		}
+		w.open = &watchStream{lines}
 	}
-	return w.open.event()
+	ev, err := w.open.event()
+	if err != nil {
+		w.Close()
+		w.rotation.next++
+	}
+	return ev, err
+}
+
+func (w *Watch) connect() (*lineStream, error) {
+	r := request{method: http.MethodGet, path: "/v1/watch"}
+	if w.from != "" {
+		r.query = url.Values{"from": {w.from}}
+	}
+	open := func(ctx context.Context, address string, r request, deadline time.Time) (*lineStream, error) {
+		return w.client.openLines(ctx, address, "the watch at ", r, min(time.Until(deadline), streamIdleTimeout))
+	}
+	return w.client.openFirst(w.ctx, w.rotation, r, open)
 }
 
 // Close stops the watch.
@@ -116,18 +134,6 @@ func (w *Watch) Close() {
 
 // watchStream is a watch's connection to one node.
 type watchStream struct{ *lineStream }
-
-func (c *Client) watch(ctx context.Context, address, from string) (*watchStream, error) {
-	r := request{method: http.MethodGet, path: "/v1/watch"}
-	if from != "" {
-		r.query = url.Values{"from": {from}}
-	}
-	lines, err := c.openLines(ctx, address, "the watch at ", r, min(streamIdleTimeout, c.attemptTimeout()))
-	if err != nil {
-		return nil, err
-	}
-	return &watchStream{lines}, nil
-}
 
 // event reads one server-sent event.
 func (s *watchStream) event() (WatchEvent, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"floe/transport/http/api"
 )
@@ -21,7 +22,7 @@ type Publisher struct {
 	client   *Client
 	batch    api.PublishBatch // without payloads
 	shared   int              // bytes that every event has besides its payload
-	rotation rotation
+	rotation *rotation
 }
 
 // NewPublisher returns a publisher of events that differ from like only in their
@@ -33,13 +34,13 @@ func (c *Client) NewPublisher(ctx context.Context, like api.Publish) (*Publisher
 	if like.Encapsulation || like.Mode != nil || like.RawContext != nil {
 		return nil, errorf(api.BadRequest, "an event with an encapsulation, a mode or a raw context needs an EventPublisher")
 	}
-	p := &Publisher{client: c, shared: len(like.Operation)}
+	p := &Publisher{client: c, shared: len(like.Operation), rotation: c.newRotation()}
 	p.batch = api.PublishBatch{Topic: like.Topic, Operation: like.Operation, Context: like.Context,
 		AsString: like.AsString, Subject: like.Subject, Cost: like.Cost}
 	for key, value := range like.Context {
 		p.shared += len(key) + len(value)
 	}
-	if err := c.selectNode(ctx, &p.rotation, p.request(nil)); err != nil {
+	if err := c.selectNode(ctx, p.rotation, p.request(nil)); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -50,27 +51,31 @@ func (c *Client) NewPublisher(ctx context.Context, like api.Publish) (*Publisher
 // been published, and the next call goes to the next node.
 func (p *Publisher) Publish(ctx context.Context, payloads [][]byte) (int, error) {
 	n := p.batchLen(payloads)
-	return p.client.publishBatch(ctx, &p.rotation, p.request(nil), p.request(payloads[:n]), n)
+	return p.client.publishBatch(ctx, p.rotation, p.request(nil), p.request(payloads[:n]), n)
 }
 
 // selectNode moves r to the first node that accepts an empty batch.
 func (c *Client) selectNode(ctx context.Context, r *rotation, empty request) error {
-	return c.failover(ctx, func(address string, _ int) error {
-		*r = c.rotationAt(address)
-		return c.sendBatch(ctx, r, empty)
-	})
+	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
+	defer cancel()
+	ask := func(ctx context.Context, address string, empty request, _ time.Time) (struct{}, error) {
+		return struct{}{}, c.sendBatch(ctx, address, empty)
+	}
+	_, err := firstResponse[struct{}]{client: c, ask: ask}.await(ctx, r, empty)
+	return err
 }
 
 // publishBatch implements [Publisher.Publish] for a batch of n events.
 func (c *Client) publishBatch(ctx context.Context, r *rotation, empty, batch request, n int) (int, error) {
 	// An empty batch goes first, so that no event is sent to a node that has already failed.
-	for err := c.sendBatch(ctx, r, empty); err != nil; err = c.sendBatch(ctx, r, empty) {
-		if retry := c.advance(ctx, r, err); !retry {
-			return 0, err
-		}
+	pass := func() error { return c.selectNode(ctx, r, empty) }
+	err := c.retry(ctx, r, pass(), pass)
+	if err != nil {
+		return 0, err
 	}
-	r.succeeded()
-	err := c.sendBatch(ctx, r, batch)
+	sending, cancel := context.WithTimeout(ctx, c.config.Timeout)
+	defer cancel()
+	err = c.sendBatch(sending, c.config.Addresses[r.next], batch)
 	var refused *api.Error
 	switch {
 	case err == nil:
@@ -103,13 +108,7 @@ func (p *Publisher) request(payloads [][]byte) request {
 	return request{method: http.MethodPost, path: "/v1/events/batch", body: batch, change: len(payloads) > 0}
 }
 
-func (c *Client) sendBatch(ctx context.Context, r *rotation, batch request) error {
-	address, limit := c.currentAddress(r), c.config.Timeout
-	if !batch.change {
-		limit = c.attemptTimeout()
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+func (c *Client) sendBatch(ctx context.Context, address string, batch request) error {
 	err := c.send(ctx, address, batch, nil)
 	if refused := (*api.Error)(nil); errors.As(err, &refused) && refused.Kind == api.NotFound {
 		return &api.Error{Kind: api.NotBuilt, Elsewhere: true,

@@ -9,27 +9,21 @@ import (
 	"time"
 )
 
-// retryInterval is the delay after every node has been tried without success.
+// retryInterval is the shortest time between two passes over the addresses.
 const retryInterval = 100 * time.Millisecond
 
-// rotation selects the node that serves a long-lived operation, such as a publisher or a watch, and moves on to the next
-// node when it fails.
+// rotation is the place of a call, a stream or a publisher in the list of addresses.
 type rotation struct {
-	next  int       // index of the current address, modulo their number
-	until time.Time // when to give up; zero while a node is serving
+	next  int       // index of the address to try first, modulo their number
+	tried time.Time // when the last pass over the addresses began
 }
 
 // newRotation returns a rotation at the address where calls start.
-func (c *Client) newRotation() rotation { return rotation{next: int(c.first.Load())} }
-
-// rotationAt returns a rotation at one of the configured addresses.
-func (c *Client) rotationAt(address string) rotation {
-	return rotation{next: slices.Index(c.config.Addresses, address)}
-}
+func (c *Client) newRotation() *rotation { return &rotation{next: int(c.first.Load())} }
 
 // skip makes later calls start after an address, and so try it last.
 func (c *Client) skip(address string) {
-	c.first.Store(int64(c.rotationAt(address).next + 1))
+	c.first.Store(int64(slices.Index(c.config.Addresses, address) + 1))
 }
 
 // skipIfSilent skips an address after a failed exchange. A node that refuses or closes the connection costs no wait, so
@@ -43,39 +37,22 @@ func (c *Client) skipIfSilent(address string, err error) {
 	c.skip(address)
 }
 
-// currentAddress returns the address that r has selected.
-func (c *Client) currentAddress(r *rotation) string {
-	return c.config.Addresses[r.next%len(c.config.Addresses)]
-}
-
-// attemptTimeout is the time that one node has to respond, so that all nodes can be tried within the client's timeout.
-func (c *Client) attemptTimeout() time.Duration {
-	return max(c.config.Timeout/time.Duration(len(c.config.Addresses)), time.Millisecond)
-}
-
-// succeeded records that the current node is serving.
-func (r *rotation) succeeded() { r.until = time.Time{} }
-
-// advance moves r to the next node after a failure, and reports whether to try that node. It reports false if err is
-// final, or if no node has served for the client's timeout. That timeout starts at the first failure, no matter how
-// long the node had served or been unresponsive before.
-func (c *Client) advance(ctx context.Context, r *rotation, err error) bool {
-	if r.until.IsZero() {
-		r.until = time.Now().Add(c.config.Timeout)
+// retry repeats a pass over the addresses after the failure err, which may be nil. It stops at a success or a final
+// error, or if no node has served for the client's timeout. That timeout starts now, no matter how long the failure
+// took: behind a load balancer, one silent node uses up a pass.
+func (c *Client) retry(ctx context.Context, r *rotation, err error, pass func() error) error {
+	until := time.Now().Add(c.config.Timeout)
+	for canFailOver(err) && time.Now().Before(until) && pause(ctx, retryInterval-time.Since(r.tried)) {
+		err = pass()
 	}
-	r.next++
-	if !canFailOver(err) || ctx.Err() != nil || time.Now().After(r.until) {
-		return false
-	}
-	return r.next%len(c.config.Addresses) != 0 || pause(ctx)
+	return err
 }
 
-// pause waits for retryInterval. It reports false if ctx is done first.
-func pause(ctx context.Context) bool {
+// pause waits for d. It reports false if ctx is done.
+func pause(ctx context.Context, d time.Duration) bool {
 	select {
-	case <-time.After(retryInterval):
-		return true
+	case <-time.After(d):
 	case <-ctx.Done():
-		return false
 	}
+	return ctx.Err() == nil
 }

@@ -25,10 +25,11 @@ const streamIdleTimeout = 8 * time.Second
 // Stream is a subscription to events that fails over between nodes. Stop and Close may be called while Next is blocked;
 // otherwise a Stream is not safe for concurrent use.
 type Stream struct {
-	client  *Client
-	ctx     context.Context // canceled by Close, or with the context passed to Subscribe
-	end     context.CancelFunc
-	request request
+	client   *Client
+	ctx      context.Context // canceled by Close, or with the context passed to Subscribe
+	end      context.CancelFunc
+	request  request
+	rotation *rotation
 
 	mu   sync.Mutex // held while open is replaced or closed
 	open *eventStream
@@ -82,6 +83,21 @@ type confirmation struct {
 	Tracing    string             `json:"tracing"`
 	Coverage   *api.TraceCoverage `json:"coverage"`
 	Error      *api.Error         `json:"error"`
+}
+
+// confirmed returns an opener for an event stream or a trace, which waits for the first line.
+func (c *Client) confirmed(what string) streamOpener {
+	return func(ctx context.Context, address string, r request, deadline time.Time) (*lineStream, error) {
+		lines, err := c.openLines(ctx, address, what, r, time.Until(deadline))
+		if err != nil {
+			return nil, err
+		}
+		if err := lines.confirm(); err != nil {
+			lines.close()
+			return nil, err
+		}
+		return lines, nil
+	}
 }
 
 // confirm reads the first line, within the time given to openLines.
@@ -172,17 +188,18 @@ func (c *Client) SubscribeTo(ctx context.Context, to Subscription) (*Stream, err
 		r.header = http.Header{"Floe-Client": {api.Printable(to.Name)}}
 	}
 	ctx, end := context.WithCancel(ctx)
-	open, err := c.subscribe(ctx, c.newRotation(), r)
+	from := c.newRotation()
+	open, err := c.subscribe(ctx, from, r)
 	if err != nil {
 		end()
 		return nil, err
 	}
-	return &Stream{client: c, ctx: ctx, end: end, request: r, open: open}, nil
+	return &Stream{client: c, ctx: ctx, end: end, request: r, rotation: from, open: open}, nil
 }
 
 // subscribe opens an event stream on the first node that accepts it, starting at from.
-func (c *Client) subscribe(ctx context.Context, from rotation, r request) (*eventStream, error) {
-	lines, err := c.openFirst(ctx, from, "the event stream from ", r)
+func (c *Client) subscribe(ctx context.Context, from *rotation, r request) (*eventStream, error) {
+	lines, err := c.openFirst(ctx, from, r, c.confirmed("the event stream from "))
 	if err != nil {
 		return nil, err
 	}
@@ -210,31 +227,23 @@ func (s *Stream) Next() (api.Event, error) {
 // resume replaces a connection that has failed with the error lost, and returns the gap.
 func (s *Stream) resume(lost error) (api.Event, error) {
 	s.open.close()
-	if !canFailOver(lost) || s.ctx.Err() != nil {
-		return api.Event{}, lost
+	address := s.open.address
+	s.rotation.next++
+	var open *eventStream
+	err := s.client.retry(s.ctx, s.rotation, lost, func() (err error) {
+		open, err = s.client.subscribe(s.ctx, s.rotation, s.request)
+		return err
+	})
+	if err != nil {
+		return api.Event{}, err
+	}
+	if ok := s.replace(open); !ok {
+		return api.Event{}, s.ctx.Err()
 	}
 	if apiErr, ok := errors.AsType[*api.Error](lost); ok && apiErr.Kind != api.Unreachable {
-		lost = fmt.Errorf("%s: %w", s.open.address, lost)
+		lost = fmt.Errorf("%s: %w", address, lost)
 	}
-	from := s.client.rotationAt(s.open.address)
-	from.next++
-	until := time.Now().Add(s.client.config.Timeout)
-	// As in advance, there is a pause in each pass over the addresses, even if every node ends its stream at once.
-	for wait := from.next == len(s.client.config.Addresses); ; wait = true {
-		if wait && !pause(s.ctx) {
-			return api.Event{}, s.ctx.Err()
-		}
-		open, err := s.client.subscribe(s.ctx, from, s.request)
-		if err == nil {
-			if ok := s.replace(open); !ok {
-				return api.Event{}, s.ctx.Err()
-			}
-			return api.Event{Gap: fmt.Sprintf("%v; resumed on %s", lost, open.address)}, nil
-		}
-		if !canFailOver(err) || time.Now().After(until) {
-			return api.Event{}, err
-		}
-	}
+	return api.Event{Gap: fmt.Sprintf("%v; resumed on %s", lost, open.address)}, nil
 }
 
 // replace switches to a new connection. After Stop or Close, it closes that connection and reports false.

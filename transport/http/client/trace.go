@@ -33,6 +33,7 @@ type traceRequest struct {
 	filter url.Values
 	left   int // events or messages that are still to be traced
 	until  time.Time
+	from   *rotation
 }
 
 // TraceEvents starts a trace of a topic's next count events on the first node that accepts it. The trace also stops
@@ -59,22 +60,22 @@ func (c *Client) TraceMessages(ctx context.Context, f api.MessageFilter, count i
 }
 
 func (c *Client) trace(ctx context.Context, path string, filter url.Values, count int, wait time.Duration) (*Trace, error) {
-	t := &Trace{rest: &traceRequest{client: c, path: path, filter: filter, left: count}}
+	t := &Trace{rest: &traceRequest{client: c, path: path, filter: filter, left: count, from: c.newRotation()}}
 	t.rest.ctx, t.rest.end = context.WithCancel(ctx)
-	if err := t.open(c.newRotation(), wait); err != nil {
+	if err := t.open(wait); err != nil {
 		t.rest.end()
 		return nil, err
 	}
 	return t, nil
 }
 
-// open requests the rest of the trace from the first node that accepts it, starting at from.
-func (t *Trace) open(from rotation, wait time.Duration) error {
+// open requests the rest of the trace from the first node that accepts it.
+func (t *Trace) open(wait time.Duration) error {
 	query := maps.Clone(t.rest.filter)
 	query.Set("count", strconv.Itoa(t.rest.left))
 	query.Set("for", wait.String())
 	r := request{method: http.MethodGet, path: t.rest.path, query: query}
-	lines, err := t.rest.client.openFirst(t.rest.ctx, from, "the trace at ", r)
+	lines, err := t.rest.client.openFirst(t.rest.ctx, t.rest.from, r, t.rest.client.confirmed("the trace at "))
 	if err != nil {
 		return err
 	}
@@ -120,23 +121,27 @@ func (t *Trace) NextOrCoverage() (api.TraceLine, error) {
 }
 
 // resume continues a trace whose node has failed with the error lost, and returns the gap. last is the line that it read
-// last. If no node accepts the trace, the error is about the node that was lost.
+// last. If no node accepts the trace, the error has the kind of the loss, and also names the refusal.
 func (t *Trace) resume(last api.TraceLine, lost error) (api.TraceLine, error) {
 	t.lines.close()
 	if t.rest.left <= 0 {
 		return api.TraceLine{Ended: "count"}, nil
 	}
-	node, from := t.Node, t.rest.client.rotationAt(t.lines.address)
-	from.next++
-	if pause(t.rest.ctx) {
-		if wait := time.Until(t.rest.until); wait > 0 && t.open(from, wait) == nil {
-			return api.TraceLine{Gap: fmt.Sprintf("the connection to node %s was lost: %v; resumed on node %s", node, lost, t.Node)}, nil
-		}
-	}
+	node := t.Node
+	failure := api.Error{Kind: api.Unreachable,
+		Message: fmt.Sprintf("the connection to node %s was lost, and the trace with it: %v", node, lost)}
 	if last.Error != nil {
-		return last, lost
+		failure = *last.Error
 	}
-	return last, errorf(api.Unreachable, "the connection to node %s was lost, and the trace with it: %v", node, lost)
+	if !pause(t.rest.ctx, retryInterval) || !time.Now().Before(t.rest.until) {
+		return last, &failure
+	}
+	t.rest.from.next++
+	if err := t.open(time.Until(t.rest.until)); err != nil {
+		failure.Message += "; cannot resume: " + err.Error()
+		return last, &failure
+	}
+	return api.TraceLine{Gap: fmt.Sprintf("the connection to node %s was lost: %v; resumed on node %s", node, lost, t.Node)}, nil
 }
 
 // cover applies a change to t.Coverage.
