@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -304,6 +305,50 @@ func TestStaleWatchNeedsNoQuorum(t *testing.T) {
 			}
 		}
 	})
+}
+
+// unreadyNodes is a node that is not ready while unready reports true for the time since began.
+type unreadyNodes struct {
+	nodes
+	began   time.Time
+	unready func(time.Duration) bool
+}
+
+func (n *unreadyNodes) Ready() error {
+	if n.unready(time.Since(n.began)) {
+		return errors.New("no leader")
+	}
+	return nil
+}
+
+func TestWatchEndsOnlyOnANodeThatStaysNotReady(t *testing.T) {
+	const limit = time.Minute
+	always := func(time.Duration) bool { return true }
+	for _, tt := range []struct {
+		name, path string
+		unready    func(time.Duration) bool
+		lasts      time.Duration
+	}{
+		{name: "never ready", path: "/v1/watch", unready: always, lasts: 8 * time.Second},
+		{name: "cut off later", path: "/v1/watch", unready: func(d time.Duration) bool { return d > 19*time.Second }, lasts: 28 * time.Second},
+		{name: "stale", path: "/v1/watch?stale=1", unready: always, lasts: limit},
+		{name: "elections", path: "/v1/watch", unready: func(d time.Duration) bool { return d%(10*time.Second) < 7*time.Second }, lasts: limit},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				node := &unreadyNodes{began: time.Now(), unready: tt.unready}
+				w := newFixture(t, func(c *floehttp.Config) { c.Nodes = node })
+				body := w.stream(t, tt.path, limit)
+				if took := time.Since(node.began); took != tt.lasts {
+					t.Errorf("the watch lasted %v, want %v", took, tt.lasts)
+				}
+				refused := strings.Contains(body, `"not_ready"`) && strings.Contains(body, "node n1 has not been ready for 8s: no leader")
+				if want := tt.lasts < limit; refused != want {
+					t.Errorf("ended with not_ready = %v, want %v: %s", refused, want, body)
+				}
+			})
+		})
+	}
 }
 
 func TestWatchRejectsInvalidStartIndex(t *testing.T) {

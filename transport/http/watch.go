@@ -83,8 +83,29 @@ func (s *historyService) checkStanding(r *http.Request) error {
 	return s.replica.check(standing.Stream)
 }
 
+// unreadyLimit is how long a watch stays on a node that is not ready. It outlasts an election.
+const unreadyLimit = 8 * time.Second
+
+// unreadyClock measures for how long one watch has seen its node not ready. Each watch has its own, so that a client
+// that finds no ready node reconnects only once in each unreadyLimit.
+type unreadyClock struct{ since time.Time }
+
+// check fails once the node has not been ready for unreadyLimit. It may be cut off from changes that other nodes have.
+func (c *unreadyClock) check(node localNode) error {
+	reason := node.Ready()
+	switch {
+	case reason == nil:
+		c.since = time.Time{}
+	case c.since.IsZero():
+		c.since = time.Now()
+	case time.Since(c.since) >= unreadyLimit:
+		return errorf(api.NotReady, "node %s has not been ready for %v: %v", node.ID(), unreadyLimit, reason)
+	}
+	return nil
+}
+
 // follow sends the changes after index at, until the client disconnects or loses access, the node is removed or joins
-// another cluster, or the server shuts down.
+// another cluster, or the server shuts down. Unless the watch is stale, it also ends if the node stays not ready.
 func (s *historyService) follow(ctx context.Context, r *http.Request, out *eventWriter, at uint64) {
 	clusterID := s.replica.View().ClusterID
 	if err := out.progress(s.replica.node.ID(), at); err != nil {
@@ -92,6 +113,7 @@ func (s *historyService) follow(ctx context.Context, r *http.Request, out *event
 	}
 	idle := time.NewTimer(heartbeat)
 	defer idle.Stop()
+	var unready unreadyClock
 	for {
 		changed, standingChanged := s.replica.Changed(), s.replica.standing.Changed()
 		v := s.replica.View()
@@ -108,7 +130,11 @@ func (s *historyService) follow(ctx context.Context, r *http.Request, out *event
 		if err != nil {
 			return
 		}
-		if err := s.checkStanding(r); err != nil {
+		err = s.checkStanding(r)
+		if err == nil && !stale(r) {
+			err = unready.check(s.replica.node)
+		}
+		if err != nil {
 			_ = out.event("error", next, wireError(err)) // best effort
 			return
 		}
