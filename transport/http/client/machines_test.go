@@ -177,6 +177,13 @@ func (m *machine) freeze() (thaw func()) {
 	}
 }
 
+// cutOff separates the node from the Raft traffic of the others. Clients still reach it.
+func (m *machine) cutOff() (heal func()) {
+	network := m.site.raft.Network
+	network.Isolate(m.node.Name, m.site.raft.Names()...)
+	return network.HealAll
+}
+
 // restart stops the node gracefully, and starts it again.
 func (m *machine) restart(down, loading time.Duration) {
 	p := m.process.Load()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -34,6 +35,7 @@ type scenario struct {
 	leads             bool // the failing node is the leader
 	proxy             int  // the status with which a proxy reports a failure; 0 for no proxy
 	timing            string
+	timeout           time.Duration // of the client
 	delay             time.Duration // between the call's start and the fault; negative if the fault comes first
 	loading           time.Duration // how long a restarting node loads its data
 }
@@ -42,7 +44,8 @@ func pick[T any](random *rand.Rand, from ...T) T { return from[random.IntN(len(f
 
 func drawScenario(random *rand.Rand, call, fault, when string) scenario {
 	s := scenario{call: call, fault: fault, when: when, place: pick(random, 0, 0, 1, 2), leads: pick(random, false, true),
-		proxy: pick(random, 0, 0, 502, 503, 504), timing: pick(random, "lan", "wan"), loading: pick(random, 0, 10*time.Second)}
+		proxy: pick(random, 0, 0, 502, 503, 504), timing: pick(random, "lan", "wan"), loading: pick(random, 0, 10*time.Second),
+		timeout: pick(random, client.DefaultTimeout, time.Minute)}
 	switch when {
 	case beforeCall:
 		s.delay = -pick(random, time.Millisecond, 500*time.Millisecond, 2*time.Second)
@@ -55,7 +58,7 @@ func drawScenario(random *rand.Rand, call, fault, when string) scenario {
 	return s
 }
 
-// The client has the addresses of three nodes and the default timeout, and one node fails. Reads and streams succeed.
+// The client has the addresses of three nodes, and one node fails. Reads and streams succeed, as soon with a long timeout.
 // A change or an event takes effect at most once, and the error says whether it may have.
 //
 // Every call meets every fault at every time. The other dimensions are drawn; -failure-rounds draws more.
@@ -63,22 +66,24 @@ func TestCallsSurviveOneFailedMachine(t *testing.T) {
 	calls := []struct {
 		name   string
 		stream bool
+		events bool // it receives events, and so stays on a node that is cut off
 		run    func(*trial)
 	}{
 		{name: "read", run: (*trial).read},
 		{name: "change", run: (*trial).change},
 		{name: "publish", run: (*trial).publish},
 		{name: "batch", run: (*trial).publishBatch},
-		{name: "subscription", stream: true, run: (*trial).subscribe},
+		{name: "backup", run: (*trial).backup},
+		{name: "subscription", stream: true, events: true, run: (*trial).subscribe},
 		{name: "watch", stream: true, run: (*trial).watch},
-		{name: "trace", stream: true, run: (*trial).trace},
+		{name: "trace", stream: true, events: true, run: (*trial).trace},
 	}
 	random := rand.New(rand.NewPCG(1, 1))
 	for range *failureRounds {
 		for _, call := range calls {
-			for _, fault := range []string{"killed", "frozen", "unreachable", "draining", "restarting"} {
+			for _, fault := range []string{"killed", "frozen", "unreachable", "draining", "restarting", "cut off"} {
 				for _, when := range []string{beforeCall, duringCall, whileOpen} {
-					if when == whileOpen && !call.stream {
+					if when == whileOpen && !call.stream || fault == "cut off" && call.events {
 						continue
 					}
 					s := drawScenario(random, call.name, fault, when)
@@ -131,7 +136,7 @@ func startTrial(t *testing.T, s scenario) *trial {
 		}
 		r.addresses = append(r.addresses, address)
 	}
-	r.client = newClient(t, 0, r.addresses...)
+	r.client = newClient(t, s.timeout, r.addresses...)
 
 	go func() {
 		time.Sleep(s.delay)
@@ -150,6 +155,8 @@ func (r *trial) strike(m *machine) (repair func()) {
 	case "unreachable":
 		memnet.Of(r.t).Blackhole(m.address)
 		return m.freeze()
+	case "cut off":
+		return m.cutOff()
 	case "draining":
 		if err := m.node.Drain(r.t.Context(), false, "test"); err != nil {
 			r.t.Errorf("drain: %v", err)
@@ -175,12 +182,36 @@ func (r *trial) slowElection() bool {
 	return r.timing == "wan" && r.leads && r.fault != "draining" && r.fault != "restarting"
 }
 
-// inTime runs a call that must return within the default timeout.
+// mayReachFailingNode reports whether the failing node may pass a health check, and then keep a request waiting.
+func (r *trial) mayReachFailingNode() bool {
+	return r.when == duringCall || r.fault == "restarting" && r.loading > 0
+}
+
+// inTime runs a call that must return within the default timeout, whatever the client's timeout is.
 func (r *trial) inTime(call func() error) error {
+	r.t.Helper()
+	return r.within(client.DefaultTimeout, call)
+}
+
+// afterHealthCheck is inTime for a call that goes to one node, where it may have to wait for the client's timeout.
+func (r *trial) afterHealthCheck(needsLeader bool, call func() error) error {
+	r.t.Helper()
+	if r.mayReachFailingNode() || needsLeader && r.mayLackLeader() {
+		return r.within(r.timeout, call)
+	}
+	return r.inTime(call)
+}
+
+// mayLackLeader reports whether a node that passes a health check may have no leader for the default timeout.
+func (r *trial) mayLackLeader() bool {
+	return r.slowElection() || r.fault == "cut off" && r.timing == "wan"
+}
+
+func (r *trial) within(limit time.Duration, call func() error) error {
 	r.t.Helper()
 	start := time.Now()
 	err := call()
-	if took := time.Since(start); took > client.DefaultTimeout {
+	if took := time.Since(start); took > limit {
 		r.t.Errorf("the call took %v", took)
 	}
 	return err
@@ -211,9 +242,8 @@ func (r *trial) read() {
 
 // checkOutcome compares the error of a change with how often the change took effect.
 func (r *trial) checkOutcome(err error, effects int, needsLeader bool) {
-	// A node that is loading its data passes the health check, and then keeps the change waiting.
-	mayBeSent := r.when == duringCall || r.fault == "restarting" && r.loading > 0
-	noLeader := needsLeader && r.slowElection()
+	mayBeSent := r.mayReachFailingNode()
+	noLeader := needsLeader && r.mayLackLeader()
 	switch {
 	case err == nil && effects == 1:
 	case hasKind(err, api.UnknownOutcome) && effects <= 1 && (mayBeSent || noLeader):
@@ -225,7 +255,7 @@ func (r *trial) checkOutcome(err error, effects int, needsLeader bool) {
 
 // change would fail with api.TopicExists if it were repeated.
 func (r *trial) change() {
-	err := r.inTime(func() error {
+	err := r.afterHealthCheck(true, func() error {
 		_, err := r.client.Create(r.t.Context(), "B")
 		return err
 	})
@@ -244,7 +274,7 @@ func (r *trial) change() {
 }
 
 func (r *trial) publish() {
-	err := r.inTime(func() error { return r.client.Publish(r.t.Context(), api.Publish{Topic: "A", Data: []byte("x")}) })
+	err := r.afterHealthCheck(false, func() error { return r.client.Publish(r.t.Context(), api.Publish{Topic: "A", Data: []byte("x")}) })
 	r.settle()
 	r.checkOutcome(err, r.site.timesPublished("x"), false)
 }
@@ -260,6 +290,20 @@ func (r *trial) publishBatch() {
 	}
 	r.settle()
 	r.checkOutcome(err, r.site.timesPublished("x"), false)
+}
+
+// backup is complete, unless its node fails after the health check or has no leader in time.
+func (r *trial) backup() {
+	defer r.settle()
+	err := r.afterHealthCheck(true, func() error {
+		_, _, err := r.client.Backup(r.t.Context(), io.Discard)
+		return err
+	})
+	unserved := hasKind(err, api.Unreachable) || hasKind(err, api.Timeout) || hasKind(err, api.NoQuorum) || hasKind(err, api.NotReady)
+	excused := r.mayReachFailingNode() || r.mayLackLeader() && r.timeout == client.DefaultTimeout
+	if err != nil && (!unserved || !excused) {
+		r.t.Errorf("got error %v", err)
+	}
 }
 
 const (
@@ -368,4 +412,44 @@ func (r *trial) trace() {
 			return
 		}
 	}
+}
+
+// Every node ends the watch in turn, and none is ready to take it over.
+func TestWatchOutlastsALossOfQuorum(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		timing, err := cluster.ParseTiming("lan")
+		mustSucceed(t, err)
+		s := startSite(t, timing)
+		from := s.raft.Leader().View().Index
+		var addresses []string
+		for _, m := range s.machines {
+			addresses = append(addresses, m.address)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		watch := newClient(t, 0, addresses...).Watch(ctx, &from)
+		defer watch.Close()
+		s.running.Go(func() {
+			time.Sleep(time.Second)
+			s.machines[0].cutOff()
+			heal := s.machines[1].cutOff()
+			time.Sleep(25 * time.Second)
+			heal()
+			s.machines[0].node.ProposeWhile(ctx, fsm.CreateTopic{Name: "A"}, "test", func() bool { return ctx.Err() == nil })
+		})
+		servedBy := map[string]bool{}
+		for {
+			ev, err := watch.Next()
+			mustSucceed(t, err)
+			if ev.Progress != nil {
+				servedBy[ev.Progress.Node] = true
+			}
+			if ev.Change != nil && ev.Change.From == "test" {
+				break
+			}
+		}
+		if len(servedBy) < 2 {
+			t.Errorf("the watch stayed on %v", servedBy)
+		}
+	})
 }

@@ -384,3 +384,61 @@ func TestSubscriptionLeavesNoStreamOpenAtAnotherNodeOrAfterClose(t *testing.T) {
 		}
 	})
 }
+
+func TestLongTimeoutDoesNotDelayFailover(t *testing.T) {
+	for name, operation := range operations {
+		memnet.Run(t, name, func(t *testing.T) {
+			began := time.Now()
+			operation(t, newClient(t, time.Minute, silent(t), serve(t, healthyNode), refused(t)))
+			if took, want := time.Since(began), client.DefaultTimeout/3; took != want {
+				t.Errorf("took %v, want %v", took, want)
+			}
+		})
+	}
+}
+
+// Behind a load balancer, one request to a frozen node takes the entire timeout.
+func TestPublishersRetryTimeStartsAtItsFirstFailure(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var toFrozenNode atomic.Int32 // how many of the next requests get no response
+		balancer := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			io.Copy(io.Discard, r.Body)
+			if toFrozenNode.Add(-1) >= 0 {
+				<-r.Context().Done()
+				return
+			}
+			healthyNode(w, r)
+		})
+		p, err := newClient(t, 0, balancer).NewPublisher(t.Context(), api.Publish{Topic: "A"})
+		mustSucceed(t, err)
+		toFrozenNode.Store(1)
+		if n, err := p.Publish(t.Context(), [][]byte{{1}}); n != 1 || err != nil {
+			t.Errorf("after one silent attempt: got %d, %v, want 1 event", n, err)
+		}
+
+		toFrozenNode.Store(100)
+		began := time.Now()
+		_, err = p.Publish(t.Context(), [][]byte{{1}})
+		wantKind(t, err, api.Unreachable, "no answer in time")
+		if took, want := time.Since(began), 2*client.DefaultTimeout; took != want {
+			t.Errorf("gave up after %v, want %v", took, want)
+		}
+	})
+}
+
+func TestStreamThatEndsAtOnceIsNotReopenedInABusyLoop(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		endsAtOnce := serve(t, respond(200, api.Event{Subscribed: true}))
+		began := time.Now()
+		stream, err := newClient(t, 0, endsAtOnce, refused(t)).Subscribe(t.Context(), []string{"A"})
+		mustSucceed(t, err)
+		defer stream.Close()
+		for range 10 {
+			_, err := stream.Next()
+			mustSucceed(t, err)
+		}
+		if took := time.Since(began); took != time.Second {
+			t.Errorf("ten gaps took %v, want 1s", took)
+		}
+	})
+}

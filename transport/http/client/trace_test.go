@@ -94,6 +94,7 @@ func TestTraceFailsIfNoNodeTakesOver(t *testing.T) {
 			mustSucceed(t, err)
 			_, err = trace.Next()
 			wantKind(t, err, ending.kind, ending.want)
+			wantKind(t, err, ending.kind, "; cannot resume: can't reach floe at ")
 		})
 	}
 }
