@@ -127,7 +127,11 @@ func TestNodeWithoutPeersExplainsTheProblem(t *testing.T) {
 			if found := one.Findings(); !found.Has(finding.Node) || found.Has(finding.Membership) {
 				return fmt.Errorf("findings %q, want only the code node", found)
 			}
-			text := strings.Join(one.Status(t.Context()).Problems, "\n")
+			status := one.Status(t.Context())
+			if status.Findings.Has("") {
+				return fmt.Errorf("findings %q, want a code for each", status.Findings)
+			}
+			text := strings.Join(status.Problems, "\n")
 			for _, want := range append(noLeader, missing) {
 				if !strings.Contains(text, want) {
 					return errors.New(text)

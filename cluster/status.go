@@ -154,7 +154,7 @@ type Status struct {
 	Members      []MemberInfo `json:"members"`
 	// Problems lists what is wrong, as human-readable texts.
 	Problems []string `json:"problems"`
-	// Findings holds the same problems with their codes. That another member is unreachable has no code.
+	// Findings holds the same problems with their codes.
 	Findings finding.List `json:"-"`
 }
 
@@ -177,7 +177,7 @@ func (n *Node) Status(ctx context.Context) Status {
 			if n.cfg.RewordProblem != nil {
 				text = n.cfg.RewordProblem(text)
 			}
-			s.Findings.Add("", text)
+			s.Findings.Add(finding.Node, text)
 		}
 	}
 	s.Problems = append([]string{}, s.Findings.Problems()...)

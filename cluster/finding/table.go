@@ -54,7 +54,7 @@ func (c Code) IsWarning() bool {
 var table = []Entry{
 	{
 		Code:    Node,
-		Meaning: "A node has no leader, cannot join, has a failing disk, or is cut off from another node.",
+		Meaning: "A node is down, has no leader, cannot join, has a failing disk, or is cut off from another node.",
 		Risk:    "Changes can fail, and the node's clients can miss events.",
 		Remedy:  "Run `floe status` at that node. Start the missing voters, or repair the disk or network that it names.",
 	},
@@ -135,14 +135,14 @@ var table = []Entry{
 		Warning: true,
 		Meaning: "Events wait for an absent or stalled subscriber, a queue group whose workers are absent or do not acknowledge, a slow link or a hand-over.",
 		Risk:    "The backlog can fill the spool, or outlast `--keep`.",
-		Remedy:  "Run `floe status`. Bring back the receiver, or remove it.",
+		Remedy:  "Run `floe status`. Bring back the subscriber, queue group or link that it names, or remove it.",
 	},
 	{
 		Code:    Discarded,
 		Warning: true,
 		Meaning: "In the last ten minutes, a backlog was dropped on request, with an ordinary subscriber, or with a NATS or HTTP connection.",
-		Risk:    "That receiver has missed events.",
-		Remedy:  "Run `floe status`. If the receiver needs every event, use a durable topic with a queue group or an Ice subscriber.",
+		Risk:    "That subscriber, queue group or link has missed events.",
+		Remedy:  "Run `floe status`. If a program needs every event, use a durable topic with a queue group or an Ice subscriber.",
 	},
 	{
 		Code:    Standby,

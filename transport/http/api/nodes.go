@@ -68,7 +68,8 @@ type Status struct {
 // StatusFinding is a problem or a warning.
 type StatusFinding struct {
 	// Code is the label of the metric floe_problem or floe_warning; see docs/reference/alerts.md. It is absent if the
-	// finding comes from a node of v0.9.0 or earlier, or from collecting the status, as for an unreachable node.
+	// finding comes from a node of v0.9.0 or earlier, or is a warning about the whole cluster. No metric has the code of
+	// an unreachable node.
 	Code string `json:"code,omitempty"`
 	// Warning is false for a problem.
 	Warning bool `json:"warning"`

@@ -154,7 +154,7 @@ func (f nodesAPI) addReports(out *api.Status, problems []api.StatusFinding, memb
 		problems = addProblemsOf(problems, r)
 		if err := failed[m.ID]; !former && !responded && err != nil && m.Role != "unreachable" && m.Applied > 0 {
 			problem := fmt.Sprintf("node %s does not report its status: %s", m.ID, reportFailure(err))
-			problems = append(problems, uncodedProblems(problem)...)
+			problems = append(problems, nodeProblems(problem)...)
 		}
 	}
 	problems = withoutLostStreams(problems, members, by)

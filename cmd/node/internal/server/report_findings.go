@@ -20,6 +20,11 @@ func uncodedProblems(texts ...string) []api.StatusFinding {
 	return findingValues(finding.Of("", texts...))
 }
 
+// nodeProblems returns a problem with the code [finding.Node] for each text.
+func nodeProblems(texts ...string) []api.StatusFinding {
+	return findingValues(finding.Of(finding.Node, texts...))
+}
+
 // reportedFindings returns a node's problems and warnings. A node of an older release reports only their texts.
 func reportedFindings(r api.NodeReport) (problems, warnings []api.StatusFinding) {
 	all := r.Findings

@@ -61,8 +61,8 @@ func (n *Node) clusterProblems(ctx context.Context, st cluster.Status) []api.Sta
 	return slices.Concat(
 		findingValues(st.Findings), // cluster.Node.Findings, and unreachable members
 		slices.DeleteFunc(findingValues(n.status.read()), func(f api.StatusFinding) bool { return f.Warning }),
-		uncodedProblems(n.handover.HeldBy(ctx, unreachable(st.Members))...), // the events that those members hold
-		uncodedProblems(toleranceProblems(st.Members)...),
+		nodeProblems(n.handover.HeldBy(ctx, unreachable(st.Members))...), // the events that those members hold
+		nodeProblems(toleranceProblems(st.Members)...),
 	)
 }
 
