@@ -52,6 +52,8 @@ type Owner struct {
 	Changed func()
 	// Dropped, if set, is called under the lock with the tag of each waiting event that is dropped from memory.
 	Dropped func(tag uint64)
+
+	group string // the name of a durable queue group, whose Kind is "subscriber"
 }
 
 // Budget limits the total memory of a node's event queues. An event counts once, however many queues hold it. Near the

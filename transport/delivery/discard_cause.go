@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -61,6 +62,9 @@ func (h *Hub) reportDiscards() {
 		if past.isLink(d) {
 			from.kind = "link"
 		}
+		if past.isGroup(d) {
+			from = from.asGroup()
+		}
 		cause, requested := past.cause(d)
 		// An ordinary subscriber subscribes again when it returns, but nothing brings a link back.
 		routine := !d.Durable && !past.isLink(d)
@@ -75,11 +79,15 @@ type pastRemovals struct {
 	topics        map[topics.ID]*fsm.Change
 	links         map[uint64]*fsm.Change    // by serial
 	subscriptions map[[2]string]*fsm.Change // by topic and identity, because the history has no serials for them
+	groups        map[[2]string]bool        // likewise; whether the subscription was a queue group
 	restored      bool                      // the history begins with the restoration of a backup
 }
 
 func pastRemovalsIn(changes []*fsm.Change) pastRemovals {
-	r := pastRemovals{topics: map[topics.ID]*fsm.Change{}, links: map[uint64]*fsm.Change{}, subscriptions: map[[2]string]*fsm.Change{}}
+	r := pastRemovals{
+		topics: map[topics.ID]*fsm.Change{}, links: map[uint64]*fsm.Change{},
+		subscriptions: map[[2]string]*fsm.Change{}, groups: map[[2]string]bool{},
+	}
 	for _, c := range changes {
 		r.restored = r.restored || c.Kind == fsm.KindCommitRestore
 		for _, t := range c.Topics {
@@ -94,7 +102,9 @@ func pastRemovalsIn(changes []*fsm.Change) pastRemovals {
 		}
 		for _, s := range c.Subscriptions {
 			if !s.Made {
-				r.subscriptions[[2]string{s.Topic, labelOf(s.Identity)}] = c
+				key := [2]string{s.Topic, labelOf(s.Identity)}
+				r.subscriptions[key] = c
+				r.groups[key] = s.Group
 			}
 		}
 	}
@@ -103,6 +113,15 @@ func pastRemovalsIn(changes []*fsm.Change) pastRemovals {
 
 // isLink also recognizes a link whose events came in a hand-over, which gives only its serial.
 func (r pastRemovals) isLink(d Discard) bool { return d.Link || r.links[d.Serial] != nil }
+
+// isGroup goes by the identity if the history lacks the removal, as after a restore.
+func (r pastRemovals) isGroup(d Discard) bool {
+	group, known := r.groups[[2]string{d.Topic, d.Receiver}]
+	if known {
+		return group
+	}
+	return d.Durable && strings.HasPrefix(d.Receiver, topics.GroupCategory+"/")
+}
 
 // cause explains a discard. The hub knows only that a receiver is gone, unless it removed the receiver itself.
 // requested is true only if a user is known to have asked for the removal.
@@ -118,6 +137,8 @@ func (r pastRemovals) cause(d Discard) (text string, requested bool) {
 		return fmt.Sprintf("it was removed after a failure: %v", d.Cause), false
 	case r.isLink(d):
 		what, by = "the link was removed", r.links[d.Serial]
+	case r.isGroup(d):
+		what, by = "the queue group was removed", r.subscriptions[[2]string{d.Topic, d.Receiver}]
 	default:
 		what, by = "the subscription was removed", r.subscriptions[[2]string{d.Topic, d.Receiver}]
 	}
@@ -128,6 +149,8 @@ func (r pastRemovals) cause(d Discard) (text string, requested bool) {
 		return what, errors.Is(d.Cause, ErrTopicGone) // no node destroys a topic by itself
 	case by.Kind == fsm.KindReap:
 		return "it was removed as dead", false
+	case by.Kind == fsm.KindDropGroup: // the name of that change is not a command
+		return what, true
 	}
 	op, _ := by.Describe()
 	return what + " (" + op + ")", by.Kind != fsm.KindEndSubscriptions

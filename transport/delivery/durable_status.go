@@ -112,7 +112,8 @@ func waitingWarnings(ailments []ailment) finding.List {
 	for group, names := range random {
 		collections = append(collections, finding.Finding{Code: finding.Backlog, Topic: group.topic, Text: group.describe(names)})
 	}
-	return slices.Concat(shorten(warnings, "durable subscribers do not take their events"), shorten(collections, "topics do so"))
+	return slices.Concat(shorten(warnings, "durable subscribers or queue groups do not take their events"),
+		shorten(collections, "topics do so"))
 }
 
 // stuckProblems describes the durable subscribers that keep failing on one event.
@@ -123,7 +124,7 @@ func stuckProblems(ailments []ailment) finding.List {
 			heldUp = append(heldUp, finding.Finding{Code: finding.DeliveryStuck, Topic: a.name, Text: a.String()})
 		}
 	}
-	return shorten(heldUp, "subscribers keep failing on an event")
+	return shorten(heldUp, "subscribers or queue groups keep failing on an event")
 }
 
 // failedProblems describes the events that await a replay.
@@ -145,7 +146,7 @@ func (h *Hub) spoolProblems() (problems finding.List) {
 	add := func(effect string, owner []byte, events, bytes int) {
 		whose := new(parseOwner(owner)).describe()
 		text := fmt.Sprintf("%s: %s holds %d events in %d bytes; bring it back or remove it%s",
-			effect, whose.party(), events, bytes, ageAdvice(v, whose.Topic))
+			effect, whose.party().resolve(v), events, bytes, ageAdvice(v, whose.Topic))
 		problems = append(problems, finding.Finding{Code: finding.Spool, Topic: whose.Topic, Text: text})
 	}
 	if owner, held := store.Full(); owner != nil {

@@ -45,11 +45,27 @@ func (h *Hub) describeFailed(f failed.File) string {
 	if f.For.Subscriber != "" || f.For.Link != "" {
 		cause = "it kept failing on"
 	}
+	addressee := describeAddressee(f.For)
+	if group, found := h.failedGroup(f.For); found {
+		receiver = "its workers"
+		cause = "its workers failed on"
+		addressee = group.String() + ": "
+	}
 	if f.Kind().TooLarge {
 		cause, repair = "are too large for "+receiver, "raise the message size limit that they exceed, "
 	}
 	return fmt.Sprintf("%sevents that %s are set aside in %s on node %s (%s); %sdeliver them with floe failed replay, "+
-		"or delete them with floe failed discard", describeAddressee(f.For), cause, f.Path, h.config.Node, eventCount(f.Events), repair)
+		"or delete them with floe failed discard", addressee, cause, f.Path, h.config.Node, eventCount(f.Events), repair)
+}
+
+// failedGroup returns the queue group that failed events are for, if they are for one.
+func (h *Hub) failedGroup(a failed.Addressee) (group party, found bool) {
+	id, err := proto.ParseIdentity(a.Subscriber)
+	if err != nil || id.Category != topics.GroupCategory {
+		return party{}, false
+	}
+	group = party{kind: "subscriber", topic: a.Topic, name: labelOf(topics.Identity(id))}.resolve(h.group.View())
+	return group, group.kind == groupKind
 }
 
 // describeAddressee returns a prefix that names as much of a receiver as is known.

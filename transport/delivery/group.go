@@ -71,7 +71,7 @@ func (a ailment) describeGroup() string {
 	case silent:
 		return who + " has workers that do not acknowledge its events; check that they call Ack, and InProgress during long work"
 	case absent:
-		return who + " has no worker; its events wait until one connects, or until you remove it with floe group remove"
+		return who + " has no worker on a reachable node; its events wait until one connects, or until you remove it with floe group remove"
 	}
 	what := "an event"
 	if a.blocked {
@@ -133,7 +133,7 @@ func (r *Receiver) TrySetAside(ev *Event, cause error) error {
 	if err != nil {
 		return fmt.Errorf("the event cannot be set aside (%v): %w", err, cause)
 	}
-	r.log.Error("an event that a queue group has failed on is set aside", "topic", r.name, "receiver", r.label(), "error", cause, "file", path)
+	r.log.Error("an event that a queue group has failed on is set aside", "topic", r.name, "group", r.group, "error", cause, "file", path)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.failures.state != closed {

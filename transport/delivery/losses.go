@@ -114,7 +114,7 @@ func (all *losses) report(log hclog.Logger, l loss) {
 			log.Warn(message, append(from.logFields(), "dropped", s.total, "cause", l.cause)...)
 		}
 	case lostWithReceiver:
-		log.Warn("backlog discarded", "kind", from.kind, "topic", from.topic, "receiver", from.name, "dropped", l.events, "cause", l.cause)
+		log.Warn("backlog discarded", "kind", from.kind, "topic", from.topic, from.logKey(), from.name, "dropped", l.events, "cause", l.cause)
 	case lostManifest:
 		log.Error("the spool's manifest could not be used")
 	case lostSpool:
@@ -250,6 +250,9 @@ func (h *Hub) recentLosses() finding.List {
 // reportLoss reports events that the receiver had in flight. r.mu must be held.
 func (r *Receiver) reportLoss(kind lossKind, events int, cause string) {
 	from := party{kind: r.queue.owner.Kind, topic: r.name, name: r.queue.owner.Name, address: r.address}
+	if r.group != "" {
+		from = from.asGroup()
+	}
 	r.hub.budget.losses.report(r.log, loss{kind: kind, from: from, events: events, cause: cause})
 }
 

@@ -148,8 +148,25 @@ func (r *Receiver) reached() {
 		r.countFailing()
 		r.queue.window = r.window
 		r.hub.reaper.withdraw(r)
-		r.log.Info("receiver recovered", "topic", r.name, "receiver", r.label(), "link", r.link)
+		r.logRecovery()
 	}
+}
+
+// logOutage logs the first failure of an outage.
+func (r *Receiver) logOutage(cause error) {
+	if r.group != "" {
+		r.log.Info("queue group takes no events, retrying", "topic", r.name, "group", r.group, "error", cause)
+		return
+	}
+	r.log.Info("delivery failed, retrying", "topic", r.name, "receiver", r.label(), "link", r.link, "error", cause)
+}
+
+func (r *Receiver) logRecovery() {
+	if r.group != "" {
+		r.log.Info("queue group takes events again", "topic", r.name, "group", r.group)
+		return
+	}
+	r.log.Info("receiver recovered", "topic", r.name, "receiver", r.label(), "link", r.link)
 }
 
 // settle follows the delivery or the drop of an event.
@@ -204,7 +221,7 @@ func (r *Receiver) act(a action) {
 	switch a.verb {
 	case backOff:
 		if a.first {
-			r.log.Info("delivery failed, retrying", "topic", r.name, "receiver", r.label(), "link", r.link, "error", a.failure.Err)
+			r.logOutage(a.failure.Err)
 		}
 		r.notified = true
 		r.finish = false

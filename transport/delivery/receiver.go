@@ -67,7 +67,7 @@ func (r *Receiver) Address(address string) {
 
 // openQueue gives a receiver that has its sender a cursor in a log.
 func (r *Receiver) openQueue(l Limits, events *backlog.Log) {
-	owner := Owner{Kind: "subscriber", Topic: r.name, Name: r.label(), Lock: &r.mu, Changed: r.queueChanged}
+	owner := Owner{Kind: "subscriber", Topic: r.name, Name: r.label(), Lock: &r.mu, Changed: r.queueChanged, group: r.group}
 	if r.link {
 		owner.Kind, owner.Name = "link", linkName(r.id)
 	}

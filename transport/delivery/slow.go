@@ -51,6 +51,9 @@ func (b *Budget) checkSlow(logged map[*Queue]bool) map[*Queue]bool {
 			if q.owner.Kind == "link" {
 				message = "slow link, its backlog is waiting"
 			}
+			if q.owner.group != "" {
+				message = "slow queue group, its backlog is waiting"
+			}
 			b.health.log.Warn(message,
 				append(q.owner.party().logFields(), "events", events, "bytes", bytes, "age", age.Round(time.Second))...)
 		}

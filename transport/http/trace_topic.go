@@ -259,10 +259,7 @@ func (t *topicTrace) topic(topic *topics.Topic, indent string) {
 			continue
 		}
 		workers := t.service.workers.of(topic.Name, sub.Group)
-		status := receiverStatus(r.Figures)
-		if workers == 0 {
-			status = "would wait for a worker" + backlogStatus(r.Figures)
-		}
+		status := groupStatus(r.Figures, workers)
 		t.out.Receivers = append(t.out.Receivers, r)
 		t.why("%s%s -> group %s with %s: %s", indent, name, sub.Group, api.Plural(workers, "worker"), status)
 	}
@@ -309,6 +306,24 @@ func receiverStatus(f *api.Figures) string {
 	return text + backlogStatus(f)
 }
 
+// groupStatus is like receiverStatus for a durable queue group, whose events do not wait for one that is repeated.
+func groupStatus(f *api.Figures, workers int) string {
+	if workers == 0 {
+		return "would wait for a worker" + backlogStatus(f)
+	}
+	text := "would be delivered"
+	if f == nil {
+		return text
+	}
+	if f.Queued > 0 {
+		text += fmt.Sprintf("; %d not acknowledged yet", f.Queued)
+	}
+	if f.State == "retrying" {
+		text += fmt.Sprintf("; another event is being repeated (%s)", f.LastError)
+	}
+	return text + dropStatus(f)
+}
+
 // backlogStatus describes a receiver's backlog and drops, each after a semicolon. f may be nil.
 func backlogStatus(f *api.Figures) (text string) {
 	if f == nil {
@@ -317,6 +332,10 @@ func backlogStatus(f *api.Figures) (text string) {
 	if f.Queued > 0 {
 		text += fmt.Sprintf("; %d queued ahead of it", f.Queued)
 	}
+	return text + dropStatus(f)
+}
+
+func dropStatus(f *api.Figures) (text string) {
 	for _, reason := range slices.Sorted(maps.Keys(f.Dropped)) {
 		text += fmt.Sprintf("; %d dropped so far: %s", f.Dropped[reason], reason)
 	}

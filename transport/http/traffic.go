@@ -89,6 +89,9 @@ func topicTraffic(v *fsm.View, t *topics.Topic, counted delivery.TopicStats, str
 		if r.State == "retrying" {
 			out.Failing++
 		}
+		if r.State == "retrying" && r.Group != "" {
+			out.FailingGroups++
+		}
 	}
 	for _, l := range t.Links {
 		if n := counted.Passed[l.Serial]; n > 0 {
@@ -188,6 +191,7 @@ func addTopic(all map[string]*api.TopicTraffic, t api.TopicTraffic) {
 	old.Dropped += t.Dropped
 	old.Queued += t.Queued
 	old.Failing += t.Failing
+	old.FailingGroups += t.FailingGroups
 	for _, l := range t.Links {
 		i := slices.IndexFunc(old.Links, func(o api.LinkTraffic) bool { return o.To == l.To && o.Remote == l.Remote })
 		if i < 0 {

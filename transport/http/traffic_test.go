@@ -51,6 +51,18 @@ func TestTrafficReportsLocalCounters(t *testing.T) {
 	}
 }
 
+func TestTrafficTellsRetryingQueueGroupsFromUnreachableSubscribers(t *testing.T) {
+	stats := delivery.Stats{Topics: []delivery.TopicStats{{ID: 1, Name: "A", Receivers: []delivery.ReceiverStats{
+		{State: "retrying"}, {State: "retrying", Group: "billing"}, {State: "idle", Group: "audit"},
+	}}}}
+	w := newFixture(t, func(c *floehttp.Config) { c.Figures = fixedStats(stats) })
+	w.group.Must(fsm.CreateTopic{Name: "A"})
+	want := []api.TopicTraffic{{Name: "A", Failing: 2, FailingGroups: 1}}
+	if d := cmp.Diff(want, apitest.MustCall[api.Traffic](t, w.Client, "GET", "/v1/traffic", nil).Topics); d != "" {
+		t.Error(d)
+	}
+}
+
 // Connection-scoped subscribers count toward their topic, even if all its events come from other nodes.
 func TestTrafficIncludesStreamSubscribers(t *testing.T) {
 	stats := delivery.Stats{Topics: []delivery.TopicStats{{ID: 2, Name: "B", Published: 4}}}

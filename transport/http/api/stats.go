@@ -8,7 +8,8 @@ import (
 // node delivers and counts only the events published on that node. At all times, Offered = Delivered + the sum of
 // Dropped + Queued.
 type Figures struct {
-	// State is idle, active, retrying (currently unreachable) or removing.
+	// State is idle, active, retrying (currently unreachable) or removing. A durable queue group is retrying while it has
+	// no worker, or while one of its events waits for a repeat and the others go on.
 	State     string `json:"state"`
 	Offered   uint64 `json:"offered"`
 	Delivered uint64 `json:"delivered"`
@@ -86,8 +87,10 @@ type TopicTraffic struct {
 	Delivered uint64 `json:"delivered"`
 	Dropped   uint64 `json:"dropped"`
 	Queued    uint64 `json:"queued"`
-	// Failing is the number of those receivers that are currently unreachable.
+	// Failing is the number of those receivers whose state is retrying; see Figures.
 	Failing int `json:"failing"`
+	// FailingGroups is the part of Failing that are durable queue groups. The rest are currently unreachable.
+	FailingGroups int `json:"failing_groups,omitempty"`
 	// Links lists the links that have forwarded an event.
 	Links []LinkTraffic `json:"links,omitempty"`
 }

@@ -21,7 +21,7 @@ var (
 
 	topicPublished = counter("floe_topic_published_total", "Events published on a topic through this node.", "topic")
 	topicArrived   = counter("floe_topic_arrived_total", "Events that reached a topic over links from outside the cluster, or as RMR messages.", "topic")
-	topicFailing   = gauge("floe_topic_receivers_failing", "Receivers of a topic that can't be reached now.", "topic")
+	topicFailing   = gauge("floe_topic_receivers_failing", "Subscribers and links of a topic that can't be reached now, and queue groups that lack a worker or repeat an event.", "topic")
 
 	subjectsPublished = counter("floe_subjects_published_total", "Events published through this node on subjects that name no topic.")
 
@@ -105,7 +105,7 @@ func (s samples) topic(t *delivery.TopicStats) {
 	s.put(topicFailing, float64(failing), t.Name)
 }
 
-// failed reports whether a receiver is in an outage.
+// failed reports whether a receiver is in an outage, or is a queue group that repeats an event.
 func failed(r *delivery.ReceiverStats) bool { return r.State == "retrying" || r.State == "removing" }
 
 // links exports the number of events that crossed each link.

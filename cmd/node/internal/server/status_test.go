@@ -71,7 +71,7 @@ func BenchmarkFindings(b *testing.B) {
 	}
 	floetest.Eventually(b, floetest.Patience, func() error {
 		warnings := n.findings().Warnings()
-		if !slices.Contains(warnings, fmt.Sprint(absent-10, " more durable subscribers do not take their events")) {
+		if !slices.Contains(warnings, fmt.Sprint(absent-10, " more durable subscribers or queue groups do not take their events")) {
 			return fmt.Errorf("warnings: %q", warnings)
 		}
 		return nil

@@ -15,6 +15,7 @@ import (
 	"floe/cluster/datadir"
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
+	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
@@ -168,6 +169,9 @@ func salvageBacklog(ctx context.Context, s *command.Session, dir string, number 
 		kind = "link"
 	}
 	receiver := fmt.Sprintf("%s %q of topic %q", kind, proto.Identity(b.To.Identity).String(), b.Topic)
+	if !b.To.Link && b.To.Identity.Category == topics.GroupCategory {
+		receiver = fmt.Sprintf("queue group %q of topic %q", b.To.Identity.Name, b.Topic)
+	}
 	s.Linef("  %s has %s for %s", recording.file.Name(), api.Plural(recording.events, "event"), receiver)
 	if unreadable > 0 {
 		s.Warn("warning", fmt.Errorf("left out %s for %s", api.Plural(unreadable, "damaged or missing event"), receiver))

@@ -13,7 +13,9 @@ import (
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
+	"floe/topics"
 	"floe/transport/http/api"
+	"floe/transport/ice/proto"
 )
 
 // FailedCommands returns floe failed and its subcommands.
@@ -21,11 +23,11 @@ func FailedCommands() []*command.Spec {
 	const args = "[TOPIC [RECEIVER]]"
 	return []*command.Spec{
 		{Name: "failed", Short: "list, show, replay or discard events that were set aside",
-			Long: `Work on the events of durable topics that a subscriber kept failing on, or that
-were too large for a link. The commands cover all nodes, and the topics that you
-may manage. If a node does not respond, they do the rest, name it and exit with 4.
-The log of the node that set an event aside has the subscriber's exception. The
-RECEIVER for a queue group is group/NAME.`,
+			Long: `Work on the events of durable topics that a subscriber or queue group failed on,
+or that were too large for a link. The commands cover all nodes, and the topics
+that you may manage. If a node does not respond, they do the rest, name it and
+exit with 4. The log of the node that set an event aside has the error. RECEIVER
+is a subscriber's identity, a link's target, or group/NAME for a queue group.`,
 			Example: "floe failed list"},
 		{Name: "list", Parent: "failed", Args: args, Max: 2, Topic: command.FirstArg, HasJSON: true, HasStale: true,
 			Short: "count the failed events of each receiver and node", Example: "floe failed list", Run: withFailed(listFailed)},
@@ -37,9 +39,9 @@ RECEIVER for a queue group is group/NAME.`,
 policy. An event leaves its file once that is acknowledged, so an interruption may
 repeat events, but loses none. The events of a receiver that is gone stay, and so do
 those of a subscriber that is absent.`,
-			Example: "floe failed replay orders", Run: withFailed(replayFailed)},
+			Example: "floe failed replay orders\nfloe failed replay orders group/billing", Run: withFailed(replayFailed)},
 		{Name: "discard", Parent: "failed", Args: args, Max: 2, Topic: command.FirstArg, HasJSON: true, Flags: command.AddPlanFlags,
-			Short: "delete failed events", Example: "floe failed discard orders billing", Run: withFailed(discardFailed)},
+			Short: "delete failed events", Example: "floe failed discard orders group/billing", Run: withFailed(discardFailed)},
 	}
 }
 
@@ -63,6 +65,9 @@ func withFailed(run func(context.Context, *command.Session, *command.Call, api.F
 		if topic != nil && len(list.Files) == 0 {
 			warnOfUnknownTopic(ctx, s, *topic)
 		}
+		if receiver != nil && len(list.Files) == 0 {
+			warnOfGroupName(ctx, s, *topic, *receiver)
+		}
 		err = run(ctx, s, c, list)
 		missing := missingFailed(list)
 		if err != nil && missing != nil {
@@ -76,6 +81,15 @@ func warnOfUnknownTopic(ctx context.Context, s *command.Session, name string) {
 	_, err := s.Client.Topic(ctx, name)
 	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.NoSuchTopic {
 		s.Warn("warning", fmt.Errorf("no topic has the name %q; give an exact name, or none for all topics", name))
+	}
+}
+
+// warnOfGroupName warns if name, which selects no file, is the bare name of a queue group with failed events.
+func warnOfGroupName(ctx context.Context, s *command.Session, topic, name string) {
+	receiver := proto.Identity(topics.GroupIdentity(name)).String()
+	list, err := s.Client.Failed(ctx, &topic, &receiver)
+	if err == nil && len(list.Files) > 0 {
+		s.Warn("warning", fmt.Errorf("queue group %q has failed events; to select them, write %s", name, receiver))
 	}
 }
 
@@ -112,6 +126,9 @@ func failedLabel(f api.FailedFile) string {
 	}
 	if f.Group != "" {
 		return fmt.Sprintf("group %q of topic %q on node %s", f.Group, *f.Topic, f.Node)
+	}
+	if strings.HasPrefix(f.Receiver, topics.GroupCategory+"/") { // a removed group, or an Ice subscriber
+		return fmt.Sprintf("%q of topic %q on node %s", f.Receiver, *f.Topic, f.Node)
 	}
 	return fmt.Sprintf("receiver %q of topic %q on node %s", f.Receiver, *f.Topic, f.Node)
 }
@@ -196,7 +213,7 @@ func replayFailed(ctx context.Context, s *command.Session, _ *command.Call, list
 	if refused, ok := errors.AsType[*api.Error](err); ok {
 		switch refused.Kind {
 		case api.NoSuchTopic, api.NoSubscriber, api.NoSuchLink:
-			return fmt.Errorf("%w; bring the receiver back, or use floe failed show and floe failed discard", err)
+			return fmt.Errorf("%w; bring it back, or use floe failed show and floe failed discard", err)
 		}
 	}
 	return err

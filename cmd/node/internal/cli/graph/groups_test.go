@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -114,6 +115,15 @@ func awaitOutput(t *testing.T, address, command, pattern string) {
 	}
 }
 
+// awaitStderr is like awaitOutput for a text on standard error.
+func awaitStderr(t *testing.T, address, command, text string) {
+	t.Helper()
+	clitest.WaitFor(t, func() bool {
+		_, _, errs := clitest.RunAt(address, strings.Fields(command)...)
+		return strings.Contains(errs, text)
+	})
+}
+
 func TestCommandsNameAGroupAsAGroup(t *testing.T) {
 	node, first := clitest.StartNode(t, "--id", "n1", "--stop-timeout", "100ms")
 	peer, _ := clitest.AwaitMatch(&node.Out, `listening for peer +(\S+)`, nil)
@@ -129,6 +139,8 @@ func TestCommandsNameAGroupAsAGroup(t *testing.T) {
 	awaitOutput(t, first, "clients --protocol group", `^group-\d+ +- +billing +- .* 2 +orders$`)
 	awaitOutput(t, first, "clients --protocol ice --json", `\A\[\]`)
 	awaitOutput(t, first, "status", `n2 +group billing of orders$`)
+	awaitStderr(t, first, "subscribers", "backlog of queue group billing: 1 queued")
+	awaitStderr(t, first, "subscribers", "error of queue group billing at ")
 
 	// Events that a worker holds count for the age of the backlog.
 	worker := joinBilling(t, conn)
@@ -158,6 +170,14 @@ func TestCommandsNameAGroupAsAGroup(t *testing.T) {
 	}
 	awaitOutput(t, first, "failed list", `^orders +group/billing +n1 +1 +refused\norders +group/billing +n2 +1 `)
 	awaitOutput(t, first, "failed discard orders group/billing --diff", `1 failed event: group "billing" of topic "orders" on node n2`)
+	awaitOutput(t, first, "status", `^  queue group "billing" of topic "orders": events that its workers failed on are set aside in .* on node n2`)
+	awaitStderr(t, first, "topics --wide", "failed events are set aside for orders; see floe failed list")
+	if out, errs := floe(0, "", "failed", "replay", "orders", "billing"); out != "replayed 0 events\n" || !strings.Contains(errs, "write group/billing") {
+		t.Errorf("replay with the bare name: %q, %q", out, errs)
+	}
+	if _, errs := floe(0, "", "failed", "replay", "orders", "other"); errs != "" {
+		t.Errorf("replay with another name: %q", errs)
+	}
 	floe(0, "", "policy", "set", "orders", "--durable")
 	if out, errs := floe(0, "", "failed", "replay", "orders", "group/billing"); out != "replayed 2 events\n" || errs != "" {
 		t.Errorf("replay: %q, %q", out, errs)
@@ -172,6 +192,23 @@ func TestCommandsNameAGroupAsAGroup(t *testing.T) {
 		}
 	}
 	awaitOutput(t, first, "group list", `^orders +billing +1 +0 +-$`)
+
+	// An event that waits for its repeat holds up no other.
+	floe(0, "", "pub", "orders", "three")
+	m, err := worker.NextMsg(floetest.Patience)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := m.NakWithDelay(time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	awaitOutput(t, first, "trace topic orders", `1 worker: would be delivered; 1 not acknowledged yet; another event is being repeated`)
+
+	floe(0, "", "group", "remove", "orders", "billing")
+	awaitOutput(t, first, "status", `discarded 1 queued event for queue group "billing" of topic "orders" at \S+: the queue group was removed \[discarded\]$`)
+	if log := node.Err.String(); strings.Contains(log, "receiver=") || !strings.Contains(log, "queue group takes events again") {
+		t.Errorf("the log does not name the queue group as one:\n%s", log)
+	}
 }
 
 func TestCopyInStandbySendsNothingToAGroup(t *testing.T) {

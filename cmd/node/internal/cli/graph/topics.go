@@ -49,10 +49,10 @@ three groups and three links; --json has all.`,
 			Long: `List the subscribers of the given topics, or of all. Stdout has the format of
 icestormadmin: the Ice subscribers, and the link targets marked as links. The NATS
 and HTTP subscribers of all nodes, including floe sub, go to stderr, at most 10
-per topic; --all lists them all on stdout instead. The backlogs of Ice subscribers
-on the queried node go to stderr too, as does the error of each that it cannot
-reach. --json adds that node's counters: state, events queued, delivered and
-dropped, age of the oldest, last error.`,
+per topic; --all lists them all on stdout instead. A durable queue group is listed
+as group/NAME. The backlogs on the queried node go to stderr too, as does the
+error of each delivery that it retries. --json adds that node's counters: state,
+events queued, delivered and dropped, age of the oldest, last error.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("all", false, "list NATS and HTTP subscribers on stdout too")
 				flagvalue.MarkNotInherited(f, "all")

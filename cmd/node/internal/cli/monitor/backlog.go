@@ -96,7 +96,7 @@ func backlogAgeText(seconds float64) string { return (time.Duration(seconds) * t
 // printBacklog prints a subscriber's backlog, if any, to stderr, so that stdout keeps the format of icestormadmin.
 func printBacklog(s *command.Session, sub api.Subscriber) {
 	if f := sub.Figures; f != nil && (f.OldestSeconds >= backlogAge || f.SpooledBytes > 0) {
-		console.Fprintf(s.Err, "\t  backlog of %s: %d queued, %s (%s on disk), oldest %s\n", quoteIdentity(sub.Identity),
+		console.Fprintf(s.Err, "\t  backlog of %s: %d queued, %s (%s on disk), oldest %s\n", subscriberName(sub),
 			f.Queued, humanize.IBytes(uint64(f.QueuedBytes)), humanize.IBytes(uint64(f.SpooledBytes)), backlogAgeText(f.OldestSeconds))
 	}
 }

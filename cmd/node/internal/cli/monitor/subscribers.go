@@ -134,11 +134,18 @@ func printByTopic(s *command.Session, requested []string, rows []subscriberRow, 
 	}
 }
 
-// printFailure prints why the queried node cannot deliver to a subscriber, if it cannot. Like the backlog, that goes to
-// stderr.
+// subscriberName names a subscriber, link or queue group in the lines on stderr.
+func subscriberName(sub api.Subscriber) string {
+	if sub.Group != "" {
+		return "queue group " + quoteIdentity(sub.Group)
+	}
+	return quoteIdentity(sub.Identity)
+}
+
+// printFailure prints to stderr why the queried node retries a delivery, if it does.
 func printFailure(s *command.Session, sub api.Subscriber) {
 	if f := sub.Figures; f != nil && f.LastError != "" && (f.State == "retrying" || f.State == "removing") {
-		console.Fprintf(s.Err, "\t  error of %s at %s: %s\n", quoteIdentity(sub.Identity), f.LastFailure.UTC().Format(time.RFC3339), f.LastError)
+		console.Fprintf(s.Err, "\t  error of %s at %s: %s\n", subscriberName(sub), f.LastFailure.UTC().Format(time.RFC3339), f.LastError)
 	}
 }
 

@@ -39,7 +39,7 @@ func TestTopHasALegendOnlyOnATerminal(t *testing.T) {
 	}
 	fmt.Fprint(slave, "$")
 	screen, err := bufio.NewReader(master).ReadString('$')
-	if legend := "FAILING: unreachable"; err != nil || !strings.Contains(screen, legend) || strings.Contains(piped.String(), legend) {
+	if legend := "FAILING: receivers with errors"; err != nil || !strings.Contains(screen, legend) || strings.Contains(piped.String(), legend) {
 		t.Errorf("on a terminal: %q, %v; in a pipe: %q", screen, err, piped.String())
 	}
 }

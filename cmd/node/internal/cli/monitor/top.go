@@ -38,8 +38,9 @@ links or as messages. OFFERED counts each event once per receiver: a subscriber,
 floe sub, a link to another cluster, or an endpoint. Of those, DELIVERED were sent
 and DROPPED are lost. FORWARDED counts events that crossed a link, and MESSAGES
 those relayed by a route. Two columns are not rates: QUEUED is the current
-backlog, and FAILING the number of unreachable receivers. Backlogs older than a
-second are listed with their size and age.`,
+backlog. FAILING counts the unreachable subscribers and links, and the queue
+groups that lack a worker or repeat an event. Backlogs older than a second are
+listed with their size and age.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Var(flagvalue.Duration(time.Second), "interval", "time between samples")
 				f.Var(flagvalue.Number(0, 0, math.MaxInt32), "count", "exit after this many samples; 0: never")
@@ -367,7 +368,7 @@ func (r *topRates) write(to io.Writer) {
 // topLegend explains the columns whose names do not.
 const topLegend = `
 OFFERED: once for each receiver. ARRIVED: over links, or as RMR messages.
-QUEUED: waiting now. FAILING: unreachable receivers. More: floe top --help
+QUEUED: waiting now. FAILING: receivers with errors. More: floe top --help
 `
 
 func (r rates) cells() console.Verbatim {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"floe/cluster/finding"
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/metrics"
@@ -67,8 +68,28 @@ func DescribeTopics(ctx context.Context, s *command.Session, names []string) err
 	return s.Print(rows, func() {
 		if !s.HintIfEmpty(len(rows), "no topics yet; floe create A creates one") {
 			printTopicRows(s, rows)
+			byName.warnOfFailed(ctx, s)
 		}
 	})
+}
+
+// warnOfFailed names the topics with failed events. It reads the status, because listing them needs a higher role.
+func (rows topicRows) warnOfFailed(ctx context.Context, s *command.Session) {
+	st, err := s.Client.Status(ctx)
+	if err != nil {
+		s.Warn("warning", fmt.Errorf("cannot check for failed events: %w", err))
+		return
+	}
+	var names []string
+	for _, f := range st.Findings {
+		if f.Code == string(finding.EventsFailed) && rows[f.Topic] != nil {
+			names = append(names, script.QuoteTopic(f.Topic))
+		}
+	}
+	if len(names) > 0 {
+		slices.Sort(names)
+		s.Warn("warning", fmt.Errorf("failed events are set aside for %s; see floe failed list", namesCell(slices.Compact(names))))
+	}
 }
 
 // selectTopics returns the named topics, or all, sorted by name.
