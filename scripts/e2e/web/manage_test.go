@@ -6,6 +6,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
@@ -31,6 +34,33 @@ func TestPageShowsAndRemovesAQueueGroup(t *testing.T) {
 	if got := n.Must("group", "list"); strings.Contains(got, "billing") {
 		t.Errorf("the group remains: %s", got)
 	}
+}
+
+func TestPageShowsAQueueGroupsWorkersAndFailuresAtEveryNode(t *testing.T) {
+	needs.Heavy(t)
+	t.Parallel()
+	c := floetest.StartCluster(t, 2, "--nats=:4222", "--stop-timeout=100ms")
+	n := c.Nodes[0]
+	apply(t, n, "create orders; policy set orders --durable; group add orders billing; group add orders absent")
+	conn, err := nats.Connect(net.JoinHostPort(n.IP, "4222"), nats.Timeout(floetest.Patience))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_, err = conn.QueueSubscribe("orders", "billing", func(m *nats.Msg) {
+		if string(m.Data) == "bad" {
+			_ = m.Term() // the page shows whether the answers arrived
+			return
+		}
+		_ = m.NakWithDelay(time.Hour)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Must("pub", "orders", "bad")
+	n.Must("pub", "orders", "later")
+	runBrowser(t, "troubledGroups", n, map[string]any{"holdsBacklog": true})
+	runBrowser(t, "troubledGroups", c.Nodes[1], map[string]any{"holdsBacklog": false})
 }
 
 const markup = `<img src=x onerror=alert(1)><b>größer</b>`

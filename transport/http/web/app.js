@@ -130,7 +130,8 @@ function problems(all, e) {
   if (e) said.push((e.words ?? 'This page failed: ' + e.message) + (e.status === 0 && page.last ? ` The data shown is ${lasting((performance.now() - page.last) / 1000)} old.` : ''));
   const topics = new Map(topicProblems(page.status).map((f) => [f.text, f.topic]));
   const line = (text) => el('li', {}, ...exists(topics.get(text)) ? [topicLink(topics.get(text), showTopic), ' · '] : [], plain(text));
-  const lines = [...said.map(line), ...troubledTopics(), ...all.map(line)];
+  const counted = page.failedCounts.covered(page.status, exists);
+  const lines = [...said.map(line), ...troubledTopics(), ...all.filter((text) => !counted.has(text)).map(line)];
   const box = byID('problems');
   const warnings = page.status?.warnings?.length ?? 0;
   write(byID('tab-nodes').querySelector('.tag'), warnings ? plural(warnings, 'warning') : '');

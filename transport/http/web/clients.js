@@ -3,7 +3,7 @@
 
 import { call, look, Refused } from './api.js';
 import { says } from './change.js';
-import { bytes, called, el, lasting, plain, rate, short, table, whole, write } from './dom.js';
+import { bytes, called, el, lasting, plain, plural, rate, short, table, whole, write } from './dom.js';
 import { confirmRemoval } from './plan.js';
 import { element, errorText, patch } from './view.js';
 
@@ -186,7 +186,7 @@ function removal(c) {
  */
 export function countText({ total, protocols }) {
   const parts = Object.entries(protocols).filter(([, n]) => n > 0).sort((a, b) => b[1] - a[1])
-    .map(([name, n]) => `${whole(n)} ${protocolNames[name] ?? name}`);
+    .map(([name, n]) => name === 'group' ? plural(n, 'queue group') : `${whole(n)} ${protocolNames[name] ?? name}`);
   return whole(total) + (parts.length ? ` (${parts.join(', ')})` : '');
 }
 

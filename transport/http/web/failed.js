@@ -9,8 +9,8 @@ import { element, errorText, parseCost, patch } from './view.js';
 
 /**
  * These are api.FailedFile and api.FailedList.
- * @typedef {{node: string, topic: string, receiver: string, link?: boolean, cause: string, events: number, id: string,
- *   from: number, to: number}} FailedFile
+ * @typedef {{node: string, topic: string, receiver: string, link?: boolean, group?: string, cause: string,
+ *   events: number, id: string, from: number, to: number}} FailedFile
  * @typedef {{files: FailedFile[], missing: {node: string, reason: string}[]}} FailedList
  */
 
@@ -81,7 +81,7 @@ export class Failed {
     const changes = this.#page.editing ? [button('Replay', replay), button('Discard', discard)] : [];
     const cause = file.cause.replaceAll('_', ' ');
     return el('div', { class: 'item' },
-      el('p', {}, called(file.receiver || '?'), el('span', { class: 'tag' }, file.link ? 'link' : 'Ice')),
+      el('p', {}, called(file.group ?? (file.receiver || '?')), kindTag(file)),
       el('p', { class: 'warn' }, `${plural(file.events, 'event')} on node ${plain(file.node)}: ${cause}`),
       el('p', { class: 'actions' }, button('Show', show), ...changes));
   }
@@ -125,7 +125,18 @@ async function updateList(state) {
 const note = (text) => el('p', { class: 'note' }, plain(text));
 
 /** @param {FailedFile} file */
-const owner = (file) => `“${plain(file.receiver || '?')}” on node ${plain(file.node)}`;
+function kindTag(file) {
+  if (file.link) return el('span', { class: 'tag' }, 'link');
+  if (file.group) return el('span', { class: 'tag' }, 'queue group');
+  if (file.receiver.startsWith('group/')) return null; // a removed group, or an Ice subscriber
+  return el('span', { class: 'tag' }, 'Ice');
+}
+
+/** @param {FailedFile} file */
+function owner(file) {
+  const who = file.group ? `queue group “${plain(file.group)}”` : `“${plain(file.receiver || '?')}”`;
+  return `${who} on node ${plain(file.node)}`;
+}
 
 /**
  * Returns the query for the listed events of a file. It excludes events that have failed since.

@@ -78,7 +78,7 @@ function backlogs(reports) {
     ` and ${bytes(q.spool_bytes)} of ${bytes(q.spool_limit_bytes)} spool.`)]);
   const rows = reports.flatMap((r) => r.queues?.backlogs ?? []).filter((b) => b.oldest_seconds >= 1 || b.spooled_bytes)
     .sort((a, b) => b.bytes - a.bytes).slice(0, shownBacklogs).map((b) => [
-      el('span', {}, b.kind + ' ', called(b.receiver)),
+      el('span', {}, b.kind === 'group' ? 'queue group ' : b.kind + ' ', called(b.receiver)),
       b.kind === 'node' || b.kind === 'stream' && !b.topic ? '' : called(b.topic), plain(b.node),
       whole(b.events), bytes(b.bytes), bytes(b.spooled_bytes), lasting(b.oldest_seconds)]);
   const heads = ['Receiver', 'Topic', 'Node', 'Events', 'Size', 'On disk', 'Age'];

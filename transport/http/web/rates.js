@@ -29,7 +29,7 @@ export class Rates {
     this.hasAll = all;
     for (const t of answer.topics) {
       const was = this.topics.get(t.name) ?? zero;
-      this.topics.set(t.name, { ...t, at: now, rate: pace(was, t, now, (c) => c.published + c.arrived),
+      this.topics.set(t.name, { ...t, at: now, failing: unreachable(t), rate: pace(was, t, now, (c) => c.published + c.arrived),
         out: pace(was, t, now, (c) => c.delivered), lost: pace(was, t, now, (c) => c.dropped) });
       for (const l of t.links ?? []) {
         const key = linkKey(t.name, l.to, l.remote);
@@ -71,6 +71,9 @@ export class Rates {
 
   link(l) { return this.links.get(linkKey(l.from, l.to, l.remote)) ?? { forwarded: 0, rate: 0 }; }
 }
+
+// unreachable counts a topic's failing subscribers and links. The status reports a queue group's problems.
+const unreachable = (t) => t.failing - (t.failing_groups ?? 0);
 
 // paced are figures by key, with how many per second since the older ones.
 function paced(older, figures, now, key, count) {

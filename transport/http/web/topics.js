@@ -3,7 +3,7 @@
 import { look } from './api.js';
 import { charts } from './chart.js';
 import { clientItem, countText, missingNotes } from './clients.js';
-import { amount, byID, bytes, called, el, fill, lasting, plain, rate, whole } from './dom.js';
+import { amount, byID, bytes, called, el, fill, lasting, plain, plural, rate, whole } from './dom.js';
 import { Events } from './events.js';
 import { Failed } from './failed.js';
 import { Graph, modelOf } from './graph.js';
@@ -92,7 +92,7 @@ export class Topics {
     if (name === this.selected) return;
     this.selected = name;
     this.page.retitle();
-    this.answer = this.clients = undefined;
+    this.answer = this.clients = this.groups = undefined;
     this.events.select(name);
     this.failed.select(name);
     this.trace.select(name);
@@ -109,17 +109,18 @@ export class Topics {
     const name = this.selected;
     if (name === undefined) return;
     this.failed.poll(this.policy(name)?.durable ?? false, this.page.status?.problems.length > 0);
-    let answer, clients, incoming = [];
+    let answer, clients, incoming = [], groups = [];
     try {
       [answer, clients, incoming] = (await Promise.all([
         look('/v1/subscribers', { topic: name }),
         look('/v1/clients', { topic: name, sort: 'backlog', limit: shownClients, rates: false }),
         look('/v1/links/incoming', { topic: name })])).map((response) => response.data);
+      if (answer.some((s) => s.group)) groups = (await look('/v1/groups', { topic: name })).data.groups;
     } catch (e) {
       answer = e;
     }
     if (name !== this.selected) return;
-    Object.assign(this, { answer, clients });
+    Object.assign(this, { answer, clients, groups });
     this.linkedFrom(incoming.filter((l) => l.cluster));
     this.detail();
   }
@@ -171,11 +172,14 @@ export class Topics {
 
   told(name) {
     if (!this.answer) return [el('p', { class: 'note' }, 'Loading subscribers …')];
-    const links = this.answer.filter((s) => s.link), subscribers = this.answer.filter((s) => !s.link);
+    const links = this.answer.filter((s) => s.link), subscribers = this.answer.filter((s) => !s.link && !s.group);
+    const { group: groupCount = 0, ...protocols } = this.clients.protocols;
+    const count = countText({ total: this.clients.total - groupCount, protocols });
     const out = this.model.out(name), into = this.model.into(name);
     return [
       policyNote(this.policy(name)),
-      el('div', { class: 'bar' }, el('h3', {}, 'Subscribers ', el('span', { class: 'count' }, countText(this.clients))),
+      ...this.queueGroups(),
+      el('div', { class: 'bar' }, el('h3', {}, 'Subscribers ', el('span', { class: 'count' }, count)),
         this.clients.total && name ? el('a', { href: '#clients/' + encodeURIComponent(name) }, 'Show in Clients') : null),
       ...missingNotes(this.clients),
       ...this.clients.clients.filter((c) => c.kind !== 'subscriber' && c.kind !== 'group').map(clientItem),
@@ -188,6 +192,18 @@ export class Topics {
       el('h3', {}, 'Links from ', el('span', { class: 'count' }, whole(into.length))),
       few(into),
       ...into.slice(0, shownMost).map((l) => el('div', { class: 'item' }, el('p', {}, l.cluster ? el('span', {}, called(l.from), el('span', { class: 'tag' }, 'other cluster')) : this.jump(l.from), ` cost ${l.cost} `, el('span', { class: 'rate' }, rate(this.page.rates.link(l).rate))))),
+    ];
+  }
+
+  // queueGroups shows the selected topic's durable queue groups, if it has any.
+  queueGroups() {
+    if (!this.groups.length) return [];
+    const local = new Map(this.answer.filter((s) => s.group).map((s) => [s.group, s]));
+    const heard = this.clients.clients.filter((c) => c.kind === 'group');
+    return [
+      el('h3', {}, 'Queue groups ', el('span', { class: 'count' }, whole(this.groups.length))),
+      few(this.groups),
+      ...this.groups.slice(0, shownMost).map((g) => queueGroup(g, local.get(g.name), heard.find((c) => c.name === g.name), this.page.status?.node)),
     ];
   }
 
@@ -224,14 +240,30 @@ function worst(subscribers) {
 
 const dropped = (s) => Object.values(s.dropped ?? {}).reduce((a, b) => a + b, 0);
 
-const standsFor = (client, s) => client.kind === (s.group ? 'group' : 'subscriber') && client.name === (s.group ?? s.identity);
+const standsFor = (client, s) => client.kind === 'subscriber' && client.name === s.identity;
 
-// subscriber shows an Ice subscriber or a queue group. client, if known, has its counters for the whole cluster.
+// queueGroup shows a group of GET /v1/groups. If known, s has its counters on this node, and client those of all nodes.
+function queueGroup(g, s, client, node) {
+  const delivered = client && !client.counters_hidden ? `${whole(client.delivered)} delivered by all nodes, ` : '';
+  return el('div', { class: 'item' },
+    el('p', {}, called(g.name), el('span', { class: 'tag' }, 'queue group')),
+    g.workers ? el('p', {}, plural(g.workers, 'worker')) : el('p', { class: g.backlog ? 'warn' : '' }, 'No worker. Its events wait until one connects.'),
+    g.prefetch ? el('p', { class: 'note' }, `Prefetch: ${whole(g.prefetch)} for each worker`) : null,
+    el('p', { class: 'note' }, `${delivered}backlog ${whole(g.backlog)}`),
+    s?.state && (s.queued || dropped(s)) ? state({ ...s, state: groupState(s, g.workers) }, node) : null);
+}
+
+// groupState renames the state "retrying", which for a queue group is no outage.
+function groupState(s, workers) {
+  if (s.state !== 'retrying') return s.state;
+  return workers ? 'repeating an event' : 'waiting for a worker';
+}
+
+// subscriber shows an Ice subscriber. client, if known, has its counters for the whole cluster.
 function subscriber(s, client, node) {
   const qos = Object.entries(s.qos ?? {});
   return el('div', { class: 'item' },
-    el('p', {}, called(s.group ?? s.identity), el('span', { class: 'tag' }, s.group ? 'queue group' : 'Ice')),
-    s.prefetch ? el('p', { class: 'note' }, `Prefetch: ${whole(s.prefetch)} for each worker`) : null,
+    el('p', {}, called(s.identity), el('span', { class: 'tag' }, 'Ice')),
     s.proxy ? el('p', { class: 'note' }, called(s.proxy)) : null,
     qos.length ? el('p', { class: 'note' }, 'QoS: ', qos.map(([k, v]) => plain(k) + '=' + plain(v)).join(', ')) : null,
     client && !client.counters_hidden ? el('p', { class: 'note' }, `${whole(client.delivered)} delivered by all nodes, backlog ${whole(client.backlog)}`) : null,
@@ -243,7 +275,7 @@ function state(s, node = '') {
   const lost = Object.entries(s.dropped ?? {}).map(([why, n]) => `${whole(n)} ${why.replaceAll('_', ' ')}`);
   const waits = s.queued ? ` (${bytes(s.queued_bytes)}${s.spooled_bytes ? `, ${bytes(s.spooled_bytes)} of it on disk` : ''}, the oldest for ${lasting(s.oldest_seconds)})` : '';
   return el('div', {},
-    el('p', {}, `At ${plain(node)}: `, el('span', { class: 'state ' + s.state }, s.state === 'retrying' && !s.group ? 'can’t be reached, retrying' : s.state), ` ${whole(s.delivered)} delivered, ${whole(s.queued)} queued${waits}`),
+    el('p', {}, `At ${plain(node)}: `, el('span', { class: 'state ' + s.state }, s.state === 'retrying' ? 'can’t be reached, retrying' : s.state), ` ${whole(s.delivered)} delivered, ${whole(s.queued)} queued${waits}`),
     lost.length ? el('p', { class: 'warn' }, 'Dropped: ' + lost.join(', ')) : null,
     s.last_error ? el('p', { class: s.state === 'retrying' ? 'bad' : 'note' }, `Last error, ${when(s.last_failure)}: `, called(s.last_error)) : null);
 }

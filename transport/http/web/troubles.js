@@ -59,6 +59,17 @@ export class FailedCounts {
       this.#polling = false;
     }
   }
+
+  /**
+   * Returns the texts of the problems that the banner's line about failed events stands for.
+   * @param {Status | undefined} status
+   * @param {(topic: string) => boolean} exists
+   */
+  covered(status, exists) {
+    const isCounted = (/** @type {string} */ topic) => this.byTopic.has(topic) && exists(topic);
+    const problems = topicProblems(status).filter((f) => f.code === 'events_failed' && isCounted(f.topic ?? ''));
+    return new Set(problems.map((f) => f.text));
+  }
 }
 
 /**

@@ -98,8 +98,11 @@ exports.findings = async (visit, { markup }) => {
 /** @param {Visit} visit */
 exports.queueGroup = async (visit) => {
   const page = await visit.open({ hash: '#topics/orders' });
-  await holds(page, '#detail-body', '1 (1 queue group)', 'backlog 1', 'Prefetch: 4 for each worker', 'with a receipt');
+  await holds(page, '#detail-body', 'Queue groups 1', 'Subscribers 0', 'No worker', 'backlog 1', 'Prefetch: 4 for each worker', 'with a receipt');
   assert.deepEqual(await page.locator('#detail-body .tag').allTextContents(), ['queue group']);
+  await holds(page, '#detail-body', 'waiting for a worker');
+  await page.reload(); // the first banner now comes from counters that include the waiting group
+  await holds(page, '#problems', 'No problems.');
   await page.getByLabel('Make changes').check();
   assert.match(await answer(page, 'Destroy topic', false), /− queue group “billing” of “orders”/);
   await tab(page, 'Clients');
@@ -111,7 +114,34 @@ exports.queueGroup = async (visit) => {
 };
 
 /** @param {Page} page */
-const failedLine = (page) => page.locator('#problems li', { hasText: /^\d+ events failed, on/ });
+const failedLine = (page) => page.locator('#problems li', { hasText: /^\d+ events? failed, on/ });
+
+/**
+ * The group "absent" has no worker. The worker of "billing" has given up one event, and has delayed another.
+ * @param {Visit} visit
+ * @param {{holdsBacklog: boolean}} facts
+ */
+exports.troubledGroups = async (visit, { holdsBacklog }) => {
+  const page = await visit.open({ hash: '#topics/orders' });
+  await holds(page, '#detail-body', 'Queue groups 2', 'No worker', '1 worker');
+  if (holdsBacklog) await holds(page, '#detail-body', 'waiting for a worker', 'repeating an event');
+  await holds(page, '#failed', 'Failed events 1');
+  assert.deepEqual(await page.locator('#failed .tag').allTextContents(), ['queue group']);
+  await failedLine(page).waitFor();
+  const lines = page.locator('#problems li', { hasText: 'orders' });
+  assert.deepEqual(await lines.allTextContents(), ['1 event failed, on orders.']);
+  assert.doesNotMatch(await page.locator('body').innerText(), /can’t be reached/);
+  for (const width of [390, 1280]) {
+    await page.setViewportSize({ width, height: 900 });
+    await tab(page, 'Topics');
+    await visit.shot(page, `groups-${holdsBacklog}-${width}`, true);
+    await good(page, `queue groups at ${width}`);
+    await tab(page, 'Clients');
+    await holds(page, '#client-count', '2 queue groups');
+    await visit.shot(page, `group-clients-${holdsBacklog}-${width}`, true);
+  }
+  await visit.done(page);
+};
 
 /**
  * Checks that only the topic with failed events is marked, and that the banner leads to it from another view.
@@ -239,5 +269,24 @@ exports.behindNginx = async (visit) => {
   await page.getByLabel('Text to publish').fill('through the proxy');
   await button(page, 'Publish').click();
   await holds(page, '#event-list', 'through the proxy');
+  await visit.done(page);
+};
+
+/**
+ * Runs the manual's script in a page of another application.
+ * @param {Visit} visit
+ * @param {{script: string, token: string}} facts
+ */
+exports.ownPage = async (visit, { script, token }) => {
+  const page = await visit.open({});
+  const subscribed = page.waitForResponse('**/v1/events?*');
+  await page.addScriptTag({ type: 'module', content: `const token = ${JSON.stringify(token)};\n${script}` });
+  await subscribed;
+  const printed = page.waitForEvent('console');
+  const request = {
+    method: 'POST', headers: { Authorization: `Bearer ${token}` }, body: '{"topic": "weather", "text": "rain"}',
+  };
+  assert.ok(await page.evaluate(async (init) => (await fetch('/floe/v1/events', init)).ok, request));
+  assert.equal((await printed).text(), 'weather: rain');
   await visit.done(page);
 };

@@ -7,7 +7,7 @@ const { good, holds, tab } = require('./stories');
 
 /**
  * @typedef {import('playwright-core').Page & {agree?: boolean, expected: string[]}} Page
- * @typedef {{open(options: object): Promise<Page>, shot(page: Page, name: string): Promise<void>,
+ * @typedef {{open(options: object): Promise<Page>, shot(page: Page, name: string, fullPage?: boolean): Promise<void>,
  *   done(page: Page): Promise<void>}} Visit
  */
 
