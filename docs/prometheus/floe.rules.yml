@@ -18,7 +18,7 @@ groups:
           severity: critical
         annotations:
           summary: "cluster {{ $labels.cluster }} has lost or stranded events: {{ $labels.code }}"
-          description: "Subscribers lack these events. Run `floe status` now, because the report of a loss ends after ten minutes."
+          description: "Subscribers or queue groups lack these events. Run `floe status` now, because the report of a loss ends after ten minutes."
       - alert: FloeProblem
         expr: |
           max by (job, cluster, code) (
@@ -206,14 +206,14 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} dropped events: {{ $labels.reason }}"
-          description: "Receivers have missed {{ $value | printf \"%.0f\" }} events within 5 minutes. `floe top` and `floe status` there say which receivers."
+          description: "Subscribers, queue groups or links have missed {{ $value | printf \"%.0f\" }} events within 5 minutes. `floe top` and `floe status` there say which."
       - alert: FloePublishesRefused
         expr: increase(floe_publishes_refused_total[5m]) > 0
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} refuses publishes to a durable topic"
-          description: "An event is lost unless its publisher sends it again. `floe status` there says why. If the spool is full, bring back the subscriber or make room."
+          description: "An event is lost unless its publisher sends it again. `floe status` there says why. If the spool is full, bring back the subscriber or workers, or make room."
       - alert: FloeSubscriberFailing
         expr: floe_subscriber_state{state=~"retrying|removing"} > 0
         for: 5m
@@ -237,7 +237,7 @@ groups:
           severity: warning
         annotations:
           summary: "queue group {{ $labels.group }} of topic {{ $labels.topic }} has no worker, and its events wait at {{ $labels.instance }}"
-          description: "Its backlog grows, and publishes are refused when the spool is full. Start a worker, or run `floe group remove`."
+          description: "Its backlog grows, and publishes are refused when the spool is full. Start a worker, or run `floe group remove`. If `floe group list` shows a worker, its node is cut off from this one."
       - alert: FloeGroupSlow
         expr: floe_group_oldest_seconds > 30 unless floe_group_workers == 0
         for: 1m
@@ -245,12 +245,14 @@ groups:
           severity: warning
         annotations:
           summary: "events for {{ if $labels.topic }}queue group {{ $labels.group }} of topic {{ $labels.topic }}{{ else }}a queue group{{ end }} wait {{ $value | humanizeDuration }} at {{ $labels.instance }}"
-          description: "Its workers are too slow, or do not acknowledge. `floe status` says which, and `floe group list` counts them. Add workers, or check that they call Ack."
+          description: "Its workers are too slow, or do not acknowledge. `floe status` says which, and `floe group list` counts them. Add workers, or check that they call Ack. One long job that calls InProgress, or a long delay in a Nak, also raises this alert."
       - alert: FloeEventsWait
         # A burst may need minutes to cross a slow link. The warning covers a link whose backlog keeps growing.
+        # A queue group raises that warning too, but has its own alerts, which can be silenced by its name.
         expr: |
           count by (job, instance) (
-            floe_warning{code="backlog"} == 1 or floe_stream_oldest_seconds > 30 or floe_link_oldest_seconds > 600
+            (floe_warning{code="backlog"} == 1 unless on (job, instance) floe_group_oldest_seconds > 30)
+            or floe_stream_oldest_seconds > 30 or floe_link_oldest_seconds > 600
           )
         for: 3m
         labels:

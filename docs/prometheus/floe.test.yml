@@ -329,13 +329,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="FloeNodeDown", instance="c"}', value: 1}
 
-  - name: events wait for a link or a stream
+  - name: events wait for a link or a stream, and not only for a queue group
     interval: 15s
     input_series:
       - {series: 'floe_warning{job="floe", instance="growing", code="backlog"}', values: "1x60"}
       - {series: 'floe_warning{job="floe", instance="burst", code="backlog"}', values: "0x60"}
       - {series: 'floe_link_oldest_seconds{job="floe", instance="burst"}', values: "0+15x40 0x20"}
       - {series: 'floe_link_oldest_seconds{job="floe", instance="behind"}', values: "0+15x60"}
+      - {series: 'floe_group_oldest_seconds{job="floe", instance="behind", topic="T", group="nightly"}', values: "0+15x60"}
+      - {series: 'floe_group_oldest_seconds{job="floe", instance="growing", topic="T", group="prompt"}', values: "1x60"}
+      - {series: 'floe_warning{job="floe", instance="group", code="backlog"}', values: "1x60"}
+      - {series: 'floe_group_oldest_seconds{job="floe", instance="group", topic="T", group="nightly"}', values: "0+15x60"}
       - {series: 'floe_stream_oldest_seconds{job="floe", instance="stream", kind="node", receiver="n2"}', values: "0+15x60"}
       - {series: 'floe_stream_oldest_seconds{job="floe", instance="burst", kind="node", receiver="n2"}', values: "0+15x8 0x52"}
     promql_expr_test:

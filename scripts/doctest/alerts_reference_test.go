@@ -30,11 +30,12 @@ three minutes, even if a more specific alert fires too.
 | Code | What is wrong | What is at risk | What to do first |
 | --- | --- | --- | --- |
 %s
-A node that does not respond exports no code. 'FloeNodeDown', 'FloeNodesApart' and 'FloeMajorityAtRisk' report it.
+A node that does not respond has the code 'node' only in 'floe status'. 'FloeNodeDown', 'FloeNodesApart' and 'FloeMajorityAtRisk' report it.
 
 ## Warning codes
 
 A warning sets 'floe_warning' to 1 for its code. It does not fail 'floe status --check', and only 'backlog' raises an alert, 'FloeEventsWait'.
+While a queue group's events wait at that node, the group's own alert fires instead.
 
 | Code | What is wrong | What is at risk | What to do first |
 | --- | --- | --- | --- |
