@@ -232,6 +232,23 @@ func TestPageWithManyTopics(t *testing.T) {
 	runBrowser(t, "many", n, nil)
 }
 
+func TestBrowserThatDiesAtItsStartIsStartedOnceMore(t *testing.T) {
+	needs.Heavy(t)
+	chromium := needs.Tool(t, cmp.Or(os.Getenv("CHROMIUM"), "chromium"))
+	wrapper := filepath.Join(t.TempDir(), "chromium")
+	script := fmt.Sprintf("#!/bin/sh\nmkdir \"$0.died\" && exit 1\nexec '%s' \"$@\"\n", chromium)
+	if err := os.WriteFile(wrapper, []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("CHROMIUM", wrapper)
+	n := floetest.StartNode(t, "n1")
+	n.Must("create", "orders", "audit")
+	runBrowser(t, "backAndForward", n, nil)
+	if _, err := os.Stat(wrapper + ".died"); err != nil {
+		t.Errorf("the first start did not fail: %v", err)
+	}
+}
+
 // The lock file must work with any npm registry.
 func TestLockFileNamesNoHost(t *testing.T) {
 	lock, err := os.ReadFile("browser/package-lock.json")

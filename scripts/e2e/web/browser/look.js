@@ -8,10 +8,27 @@ const stories = { ...require('./stories'), ...require('./traffic'), ...require('
 
 const [story, url, shots, facts] = process.argv.slice(2);
 
-async function main() {
+// launch starts Chromium, and returns it once it has opened a page.
+async function launch() {
   // Browsers trust loopback addresses as they trust HTTPS. Under the name floe.test, a page is treated as plain HTTP.
   const args = ['--no-sandbox', '--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP floe.test 127.0.0.1'];
   const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium', args });
+  try {
+    const page = await browser.newPage();
+    await page.close();
+  } catch (error) {
+    await browser.close();
+    throw error;
+  }
+  return browser;
+}
+
+async function main() {
+  // On a busy machine, Chromium sometimes dies while it starts. That says nothing about floe.
+  const browser = await launch().catch((error) => {
+    console.error('starting Chromium once more after: ' + error.message);
+    return launch();
+  });
   try {
     await stories[story](new Visit(browser), JSON.parse(facts));
   } finally {
