@@ -172,8 +172,8 @@ function row(line, index) {
 }
 
 /**
- * Files of releases up to v0.10.0 hold whole Ice encapsulations. If one is a single sequence<byte> or string, this returns the event with only
- * that payload, as a live stream has it.
+ * Files of releases up to v0.10.0 hold whole Ice encapsulations. If one is a single sequence<byte> or string, this
+ * returns the event with only that payload, as a live stream has it.
  * @param {import('./events.js').Received} event
  */
 function unwrap(event) {

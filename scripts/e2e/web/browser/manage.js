@@ -98,7 +98,8 @@ exports.findings = async (visit, { markup }) => {
 /** @param {Visit} visit */
 exports.queueGroup = async (visit) => {
   const page = await visit.open({ hash: '#topics/orders' });
-  await holds(page, '#detail-body', 'Queue groups 1', 'Subscribers 0', 'No worker', 'backlog 1', 'Prefetch: 4 for each worker', 'with a receipt');
+  await holds(page, '#detail-body', 'Queue groups 1', 'Subscribers 0', 'No worker', 'backlog 1');
+  await holds(page, '#detail-body', 'Prefetch: 4 for each worker', 'with a receipt');
   assert.deepEqual(await page.locator('#detail-body .tag').allTextContents(), ['queue group']);
   await holds(page, '#detail-body', 'waiting for a worker');
   await page.reload(); // the first banner now comes from counters that include the waiting group
