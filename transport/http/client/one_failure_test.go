@@ -58,7 +58,8 @@ func drawScenario(random *rand.Rand, call, fault, when string) scenario {
 	return s
 }
 
-// The client has the addresses of three nodes, and one node fails. Reads and streams succeed, as soon with a long timeout.
+// The client has the addresses of three nodes, and one node fails. Reads and streams succeed, and a long timeout does
+// not delay them.
 // A change or an event takes effect at most once, and the error says whether it may have.
 //
 // Every call meets every fault at every time. The other dimensions are drawn; -failure-rounds draws more.
@@ -244,8 +245,11 @@ func (r *trial) read() {
 func (r *trial) checkOutcome(err error, effects int, needsLeader bool) {
 	mayBeSent := r.mayReachFailingNode()
 	noLeader := needsLeader && r.mayLackLeader()
+	// With a long timeout and --timing wan, a leader waits for a silent follower for longer than proxyTimeout.
+	proxyGivesUp := needsLeader && r.proxy != 0 && r.timing == "wan" && r.timeout > client.DefaultTimeout
 	switch {
 	case err == nil && effects == 1:
+	case hasKind(err, api.UnknownOutcome) && effects == 1 && proxyGivesUp:
 	case hasKind(err, api.UnknownOutcome) && effects <= 1 && (mayBeSent || noLeader):
 	case hasKind(err, api.NoQuorum) && effects == 0 && noLeader:
 	default:
