@@ -222,6 +222,34 @@ func TestTakeOverEndsAFailureAndKeepsWhatAStalePublisherAdds(t *testing.T) {
 	})
 }
 
+func TestSegmentsOfScatteredEventsInFlightCountTowardsTheShare(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.create("b")
+		run.g.subscribe("b", "s")
+		run.g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "*", Durable: true}})
+		publish := func(topic string) error {
+			return run.Topic(topic).PublishAndConfirm(t.Context(), numberedEvent(0, 2000))
+		}
+		var held []*Event
+		for n := 0; publish("a") == nil; n++ {
+			ev := run.subscriber().Take(nil, 1, 1<<20)[0]
+			if n%10 == 0 {
+				held = append(held, ev)
+			} else {
+				run.subscriber().DoneWith(ev)
+			}
+		}
+		if err := publish("b"); err != nil {
+			t.Errorf("beside %d events in flight, another topic got: %v", len(held), err)
+		}
+		run.wantStatus("has used its share", "")
+		run.cutPower()
+		if full, other := publish("a"), publish("b"); full == nil || other != nil {
+			t.Errorf("after a restart, got %v and %v", full, other)
+		}
+	})
+}
+
 func TestTopicOverItsShareRefusesAloneAndItsAdviceKeepsThePolicy(t *testing.T) {
 	withDurableTopic(t, func(t *testing.T, run *durableRun) {
 		run.g.create("b")

@@ -3,6 +3,7 @@ package backlog
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +25,7 @@ type shares struct {
 	at    time.Time
 	logs  map[*Log]*Holding
 	total int64
+	gaps  int64 // the part of total; see Cursor.gapBytes
 	added int64 // admitted since then
 }
 
@@ -32,6 +34,7 @@ type Holding struct {
 	Reader Reader
 	State
 	held, added int64
+	gaps        int64 // the part of held; see Cursor.gapBytes
 }
 
 func (s *Store) reserveBegins() int64 { return s.capacity.Load() / 5 * 4 }
@@ -74,11 +77,13 @@ func (s *Store) overShare(h *Holding, bytes int64) bool {
 // measureShares needs s.shares.mu.
 func (s *Store) measureShares() {
 	m := &s.shares
-	m.at, m.logs, m.total, m.added = time.Now(), map[*Log]*Holding{}, 0, 0
+	m.at, m.logs = time.Now(), map[*Log]*Holding{}
+	m.total, m.gaps, m.added = 0, 0, 0
 	for _, l := range s.allLogs() {
 		if h := l.holding(); h != nil {
 			m.logs[l] = h
 			m.total += h.held
+			m.gaps += h.gaps
 		}
 	}
 }
@@ -104,12 +109,29 @@ func (l *Log) holding() *Holding {
 		}
 		h.held += own
 		shared = max(shared, size.Offset-own)
-		if size.Bytes() > h.Bytes {
-			h.Reader, h.State = c.reader, State{Events: int(size.Events), Bytes: size.Bytes()}
+		gaps := c.gapBytes()
+		h.gaps = max(h.gaps, gaps)
+		if bytes := size.Bytes() + int(gaps); bytes > h.Bytes {
+			h.Reader, h.State = c.reader, State{Events: int(size.Events), Bytes: bytes}
 		}
 	}
-	h.held += spool.Footprint(shared)
+	h.held += spool.Footprint(shared) + h.gaps
 	return h
+}
+
+// gapBytes returns the size of the confirmed events that stay on disk because they share a segment with unconfirmed ones. A
+// queue group's scattered repeats each keep a segment, also as parts after a restart. A reader that confirms in order has
+// no gaps.
+func (c *Cursor) gapBytes() (bytes int64) {
+	var last *span
+	for _, p := range slices.Concat(c.partsOf(c.loans), c.parts) {
+		next := &p.main
+		if last != nil && last.disk != nil && last.disk == next.disk && last.fixed.To.Events < next.boundary.Events {
+			bytes += last.disk.Kept(last.fixed.To, next.boundary)
+		}
+		last = next
+	}
+	return bytes
 }
 
 // OverShare returns the logs whose last event was refused by [Log.CheckShare], and still would be.
@@ -142,7 +164,7 @@ func (s *Store) WriteBeside(bytes int64, write func() error) error {
 	}
 	s.shares.mu.Lock()
 	s.measureShares()
-	durable := s.shares.total
+	durable := s.shares.total - s.shares.gaps // setting events aside is what frees the gaps
 	s.shares.mu.Unlock()
 	if capacity := s.capacity.Load(); s.beside.Load()+2*bytes > capacity || durable+bytes > capacity/10*9 {
 		return errNoBeside

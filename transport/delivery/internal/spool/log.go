@@ -103,6 +103,13 @@ type Extent struct {
 // Stored reports whether the extent is in a segment.
 func (e Extent) Stored() bool { return e.segment != nil }
 
+// Kept returns how many bytes between two record boundaries are in the segments of the records before and after them.
+func (l *Log) Kept(from, to Pos) int64 {
+	before := l.Locate(from.Events-1, from, to)
+	after := l.Locate(to.Events, before.To, to)
+	return before.To.Offset - from.Offset + to.Offset - after.From.Offset
+}
+
 // Locate returns the largest extent between the record boundaries from and to that holds the event with the given
 // number. It does not touch the disk.
 func (l *Log) Locate(event int64, from, to Pos) Extent {
