@@ -106,43 +106,67 @@ func (r *Receiver) foundWorker() {
 	}
 }
 
-// SetAside is like [Receiver.TrySetAside], but rejects an event that cannot be written.
+// SetAside is like [Receiver.TrySetAside] for one event, but rejects it if it cannot be written.
 func (r *Receiver) SetAside(ev *Event, cause error) {
-	err := r.TrySetAside(ev, cause)
+	err := r.TrySetAside([]Refusal{{ev, cause}})
 	if err != nil {
-		r.Reject(Failure{Unreachable, err}, ev)
+		r.Reject(Failure{Unreachable, fmt.Errorf("%v: %w", err, cause)}, ev)
 	}
 }
 
-// TrySetAside moves an event in flight to the file of failed events. It waits for the disk. After an error, the event is
+// Refusal is an event that is to be set aside, and the reason.
+type Refusal struct {
+	Event *Event
+	Cause error
+}
+
+// TrySetAside moves events in flight to the file of failed events, and waits for one sync. After an error, they are all
 // still in flight.
-func (r *Receiver) TrySetAside(ev *Event, cause error) error {
-	r.mu.Lock()
-	i := -1
-	if r.failures.state != closed {
-		i = r.queue.indexOfSent(ev)
-	}
-	if i < 0 {
-		r.mu.Unlock()
+func (r *Receiver) TrySetAside(refused []Refusal) error {
+	refused, arrivals := r.keepInFlight(refused)
+	if len(refused) == 0 {
 		return nil
 	}
-	ev.Keep() // the receiver may close during the write
-	at := time.Unix(0, r.queue.sent.entries()[i].At+r.queue.store.Correction())
-	r.mu.Unlock()
-	path, err := r.writeFailed(failed.Kind{}, ev, at)
-	if err != nil {
-		return fmt.Errorf("the event cannot be set aside (%v): %w", err, cause)
+	var lines []byte
+	for i, refusal := range refused {
+		lines = append(lines, r.record(refusal.Event, arrivals[i])...)
 	}
-	r.log.Error("an event that a queue group has failed on is set aside", "topic", r.name, "group", r.group, "error", cause, "file", path)
+	path, err := r.writeFailed(failed.Kind{}, lines)
+	if err != nil {
+		return fmt.Errorf("the event cannot be set aside (%w)", err)
+	}
+	for _, refusal := range refused {
+		r.log.Error("an event that a queue group has failed on is set aside", "topic", r.name, "group", r.group, "error", refusal.Cause, "file", path)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.failures.state != closed {
-		r.queue.moveToFront(ev)
-		r.queue.Lose(1, Refused)
-		r.reached()
-		r.settle()
+	if r.failures.state == closed {
+		return nil
 	}
+	for _, refusal := range refused {
+		r.queue.moveToFront(refusal.Event)
+		r.queue.Lose(1, Refused)
+	}
+	r.reached()
+	r.settle()
 	return nil
+}
+
+// keepInFlight returns those of the events that are in flight, and their arrival times. They stay valid if the receiver closes.
+func (r *Receiver) keepInFlight(refused []Refusal) (kept []Refusal, arrivals []time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.failures.state == closed {
+		return nil, nil
+	}
+	for _, refusal := range refused {
+		if i := r.queue.indexOfSent(refusal.Event); i >= 0 {
+			refusal.Event.Keep()
+			kept = append(kept, refusal)
+			arrivals = append(arrivals, time.Unix(0, r.queue.sent.entries()[i].At+r.queue.store.Correction()))
+		}
+	}
+	return kept, arrivals
 }
 
 // RetryNow ends the receiver's backoff, if it is in one.

@@ -36,7 +36,7 @@ func (r *Receiver) setAside(f Failure) {
 		return
 	}
 	kind := failed.Kind{Link: r.link, TooLarge: errors.Is(f.Err, ErrTooLarge)}
-	path, err := r.writeFailed(kind, ev, at)
+	path, err := r.writeFailed(kind, r.record(ev, at))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if still, _ := r.exhaustedEvent(); still != ev {
@@ -58,14 +58,13 @@ func (r *Receiver) setAside(f Failure) {
 	r.act(r.failures.stored())
 }
 
-// writeFailed appends an event to the receiver's file of failed events.
-func (r *Receiver) writeFailed(kind failed.Kind, ev *Event, at time.Time) (path string, err error) {
+// writeFailed appends results of record to the receiver's file of failed events.
+func (r *Receiver) writeFailed(kind failed.Kind, lines []byte) (path string, err error) {
 	path = kind.Mark(r.hub.budget.failed.Path(r.name, r.queue.owner.Name))
-	line := r.record(ev, at)
-	if line == nil {
+	if lines == nil {
 		return path, errNoRecord
 	}
-	return path, r.hub.budget.setAside(path, line)
+	return path, r.hub.budget.setAside(path, lines)
 }
 
 // record returns the line for an event in a file of failed events, or nil if this node keeps none. The line names the

@@ -31,7 +31,7 @@ type attempt struct {
 type flight struct {
 	sender *groupSender
 	lines  seldom.Lines[struct{}]
-	// writing is held while an event is set aside. It comes before mu.
+	// writing is held while events are set aside. It comes before mu.
 	writing sync.Mutex
 
 	mu        sync.Mutex
@@ -206,7 +206,7 @@ func (f *flight) repeatLater(a *attempt, e ending, now int64) {
 	}
 }
 
-// setAsideRefused writes one event at a time, because each write holds the lock that the publishers' syncs need.
+// setAsideRefused makes one write at a time, because each holds the lock that the publishers' syncs need.
 func (f *flight) setAsideRefused() {
 	for f.setAsideNext() {
 		f.sender.Ready(nil)
@@ -217,21 +217,27 @@ func (f *flight) setAsideNext() (found bool) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	f.mu.Lock()
-	p := f.repeats.nextRefused()
-	f.hasWriter = p != nil
+	batch := f.repeats.nextRefused()
+	f.hasWriter = batch != nil
 	f.mu.Unlock()
-	if p == nil {
+	if batch == nil {
 		return false
 	}
-	err := f.sender.receiver.TrySetAside(p.event, p.cause)
+	refusals := make([]delivery.Refusal, len(batch))
+	for i, p := range batch {
+		refusals[i] = delivery.Refusal{Event: p.event, Cause: p.cause}
+	}
+	err := f.sender.receiver.TrySetAside(refusals)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err == nil {
-		f.repeats.remove(p)
-		return true
-	}
 	now := f.now()
-	f.repeats.notStored(p, err, now)
+	for _, p := range batch {
+		if err == nil {
+			f.repeats.remove(p)
+		} else {
+			f.repeats.notStored(p, err, now)
+		}
+	}
 	f.wakeForRepeats(now)
 	return true
 }
@@ -313,7 +319,7 @@ func (f *flight) report() delivery.GroupReport {
 	return r
 }
 
-// forgetAll ends all attempts, forgets the repeats, and returns the events of both. It waits for an event that is being set
+// forgetAll ends all attempts, forgets the repeats, and returns the events of both. It waits for those that are being set
 // aside.
 func (f *flight) forgetAll() []*delivery.Event {
 	f.writing.Lock()

@@ -3,6 +3,7 @@ package native
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"sort"
 	"time"
@@ -20,6 +21,8 @@ const (
 	maxNakDelay  = time.Hour
 	// minFailures is how often an event must have failed before --retry sets it aside.
 	minFailures = 3
+	// maxWriteBytes limits the events that are set aside together, because the publishers' syncs wait for that write.
+	maxWriteBytes = 256 << 10
 )
 
 var (
@@ -314,18 +317,21 @@ func (all *repeats) abandon(p *repeat) {
 	all.remove(p)
 }
 
-// nextRefused returns an event to set aside, or nil. The caller must then call remove or notStored.
-func (all *repeats) nextRefused() *repeat {
-	if len(all.refused) == 0 {
-		return nil
+// nextRefused returns the events to set aside with one write. The caller must then pass each to remove or notStored.
+func (all *repeats) nextRefused() (batch []*repeat) {
+	for bytes := 0; len(all.refused) > 0 && len(batch) < groupWindow && bytes < maxWriteBytes; {
+		p := takeFirst(&all.refused)
+		batch = append(batch, p)
+		bytes += p.size
 	}
-	return takeFirst(&all.refused)
+	return batch
 }
 
 // notStored has an event repeated that could not be set aside.
-func (all *repeats) notStored(p *repeat, cause error, now int64) {
+func (all *repeats) notStored(p *repeat, err error, now int64) {
+	cause := p.cause
 	all.countFailure(p, naked, now)
-	p.cause = cause
+	p.cause = fmt.Errorf("%v: %w", err, cause)
 	all.schedule(p, now+int64(p.nextBackoff()))
 }
 

@@ -244,6 +244,22 @@ func TestLimitsOfRepeats(t *testing.T) {
 	}
 }
 
+func TestEventsAreSetAsideInLimitedBatches(t *testing.T) {
+	for size, want := range map[int][]int{1: {256, 44}, maxWriteBytes / 128: {128, 128, 44}, maxWriteBytes + 1: slices.Repeat([]int{1}, 300)} {
+		var r repeatsRun
+		for range 300 {
+			r.add(new(delivery.Event), size, ending{kind: terminated}, r.now, 0)
+		}
+		var got []int
+		for batch := r.nextRefused(); batch != nil; batch = r.nextRefused() {
+			got = append(got, len(batch))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("events of %d bytes were written in batches of %v, want %v", size, got, want)
+		}
+	}
+}
+
 func TestRepeatsGetHalfOfThePlacesAndTakeTurnsAtAnOddOne(t *testing.T) {
 	for places, want := range map[int][]int{1: {1, 0, 1, 0}, 2: {1, 1, 1, 1}, 5: {3, 2, 3, 2}, 8: {4, 4, 4, 4}} {
 		var r repeatsRun
