@@ -345,6 +345,21 @@ func TestRepeatExpiresWithAndWithoutAWorker(t *testing.T) {
 	}
 }
 
+func TestDelayOfANakDoesNotOutlastTheMaxAge(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := startGroupCluster(t, 1, 0)
+		c.group.do(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "orders", Durable: true, Keep: time.Second, MaxAge: 15 * time.Second}})
+		c.publish(0, "e", 1)
+		time.Sleep(time.Second)
+		c.work(0, "orders", answers("-NAK 1h"))
+		time.Sleep(16 * time.Second)
+		c.want(0, 0, 0)
+		if s := c.stats(); s.Expired != 1 {
+			t.Errorf("stats: %+v", s)
+		}
+	})
+}
+
 func TestEventThatCannotBeSetAsideIsRepeatedAlone(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := startGroupCluster(t, 1, 0)

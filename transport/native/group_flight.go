@@ -194,6 +194,9 @@ func (f *flight) end(a *attempt, e ending, b *delivery.Burst) {
 // repeatLater passes the event of an attempt that has ended to the repeats. f.mu must be held.
 func (f *flight) repeatLater(a *attempt, e ending, now int64) {
 	retry := f.sender.receiver.Retry()
+	if maxAge := f.sender.receiver.MaxAge(); maxAge > 0 { // an event expires only when it is due
+		e.delay = min(e.delay, maxAge)
+	}
 	if a.repeat == nil {
 		f.repeats.add(a.event, a.size, e, now, retry)
 	} else {
