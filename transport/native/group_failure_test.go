@@ -221,6 +221,22 @@ func TestEventThatCrashesTheOnlyWorkerLetsTheOthersPassWithoutRetry(t *testing.T
 	})
 }
 
+func TestStreamOutlastsTheLastWorkerOfANode(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := startGroupCluster(t, 2, 0)
+		w := c.work(1, "orders", frozen)
+		c.publish(0, "e", 1)
+		time.Sleep(time.Second)
+		w.kill()
+		time.Sleep(time.Second)
+		c.nodes[0].mu.Lock()
+		defer c.nodes[0].mu.Unlock()
+		if len(c.nodes[0].outlets) != 1 {
+			t.Error("the stream has closed, which may hide that the worker was lost")
+		}
+	})
+}
+
 func TestClosedStreamsSetNoEventAside(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := startGroupCluster(t, 2, time.Second)

@@ -67,8 +67,10 @@ func (n *Native) Run(ctx context.Context) error {
 	}
 }
 
-// needsInlets reports whether this node has subscribers, or gets answers from other nodes. n.mu must be held.
-func (n *Native) needsInlets() bool { return len(n.local)+len(n.clients) > 0 || n.awaitsAnswers }
+// needsInlets reports whether this node has subscribers, or shares queue groups with other nodes. n.mu must be held.
+func (n *Native) needsInlets() bool {
+	return len(n.local)+len(n.clients) > 0 || n.awaitsAnswers || n.servesWorkers.Load()
+}
 
 // addInlets adds an inlet for each other node if this one has subscribers, since any of them may have publishers. Run
 // starts the new inlets. n.mu must be held.

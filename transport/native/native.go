@@ -118,6 +118,9 @@ type Native struct {
 	resumed    chan struct{} // closed and replaced when an inlet is acknowledged, fails or stops
 	// awaitsAnswers is set once a durable queue group has had a worker on another node. The inlets then stay open.
 	awaitsAnswers bool
+	// servesWorkers is set once a worker has had an event from another node. The inlets then stay open too, or their end
+	// could overtake the answers of the last worker.
+	servesWorkers atomic.Bool
 	losses        map[string]loss // by node
 
 	closed map[topics.ID]delivery.Counts // the counters of former subscribers
