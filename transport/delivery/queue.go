@@ -233,7 +233,7 @@ func (q *Queue) moveToFront(ev *Event) bool {
 	}
 	sent := q.sent.entries()
 	e := sent[i]
-	if q.receiver != nil && q.receiver.group != "" { // a queue group keeps no order, and may have many repeats at the front
+	if q.servesGroup() { // it keeps no order, and may have many repeats at the front
 		sent[i] = sent[0]
 	} else {
 		copy(sent[1:], sent[:i])
@@ -241,6 +241,9 @@ func (q *Queue) moveToFront(ev *Event) bool {
 	sent[0] = e
 	return true
 }
+
+// servesGroup reports whether the queue is a durable queue group's, whose sender names each event that it reports on.
+func (q *Queue) servesGroup() bool { return q.receiver != nil && q.receiver.group != "" }
 
 func (q *Queue) indexOfSent(ev *Event) int {
 	if q.sent == nil {

@@ -65,9 +65,9 @@ func (q *Queue) markExpired(ev *Event) {
 	}
 }
 
-// markOldest records the outcome of a link's n oldest events. A busy link always has others in flight.
+// markOldest records the outcome of the n oldest events of a link or a queue group. Those may always have others in flight.
 func (q *Queue) markOldest(n int, delivered bool, reason Reason) {
-	if q.followed == nil || !q.inOrder || q.sent == nil {
+	if q.followed == nil || q.sent == nil || !q.inOrder && !q.servesGroup() {
 		return
 	}
 	for _, e := range q.sent.entries()[:min(n, len(q.sent.entries()))] {
