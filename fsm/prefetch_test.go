@@ -3,7 +3,9 @@ package fsm_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"floe/fsm"
 	"floe/topics"
@@ -63,6 +65,24 @@ func TestChangeOfAPrefetchKeepsTheSerialAndIsRecorded(t *testing.T) {
 				t.Errorf("the record names the topics %q", r.TopicNames())
 			}
 		})
+	}
+}
+
+func TestSetGroupCountsOnlyAChange(t *testing.T) {
+	n := nodeForGroups(t, fsm.Version11)
+	var counts []int
+	for _, prefetch := range []int{4, 4, 1, 0, 0} {
+		counts = append(counts, int(n.op(billingWith(prefetch)).Count))
+	}
+	if want := []int{1, 0, 1, 1, 0}; !slices.Equal(counts, want) {
+		t.Errorf("the counts are %v, want %v", counts, want)
+	}
+}
+
+func TestReceiptsNeedADurablePolicy(t *testing.T) {
+	err := fsm.Policy{Pattern: "a", MaxAge: time.Hour, Receipts: true}.Check()
+	if err == nil || !strings.Contains(err.Error(), "--receipts needs --durable") {
+		t.Errorf("got %v", err)
 	}
 }
 

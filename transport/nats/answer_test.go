@@ -68,6 +68,19 @@ func TestAnswerAppliesOnceTheWorkersResultIsSynced(t *testing.T) {
 	}
 }
 
+func TestNakRepeatsTheEvent(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n, worker, ack := startPipeline(t)
+		worker.talk(strings.Replace(ack, "+ACK", "-NAK", 1), "")
+		if _, payload, _ := worker.message(); string(payload) != "input" {
+			t.Errorf("the worker got %q, want the input again", payload)
+		}
+		if _, acknowledged := n.counts("in"); acknowledged != 0 {
+			t.Error("the Nak has acknowledged the event")
+		}
+	})
+}
+
 func TestResponseToAnAnswerPrecedesALaterPong(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		_, worker, ack := startPipeline(t)

@@ -35,6 +35,20 @@ func TestScriptsAndExportsCarryPrefetchAndReceipts(t *testing.T) {
 	}
 }
 
+func TestExportListsOnlyGroupsInOrderAndPruningRemovesTheOthers(t *testing.T) {
+	w := newFixture(t)
+	w.ApplyFiles(t, apitest.Files("s", withSettings+"; group add a b; group add a z"))
+	w.group.Must(apitest.SubscribeOp("a", "ice", ""))
+	const kept = "group add a b\ngroup add a g --prefetch 4\n"
+	if got := w.export(t)[1].Text; got != kept+"group add a z\n" {
+		t.Errorf("groups.txt is %q", got)
+	}
+	w.ApplyFiles(t, apitest.Pruning(apitest.Files("groups.txt", kept)))
+	if got := w.export(t)[1].Text; got != kept {
+		t.Errorf("after pruning, groups.txt is %q", got)
+	}
+}
+
 func TestInvalidGroupLinesAreRefused(t *testing.T) {
 	w := newFixture(t)
 	w.ApplyFiles(t, apitest.Files("s", withSettings))
