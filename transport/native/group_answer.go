@@ -2,10 +2,11 @@ package native
 
 import (
 	"bytes"
-	"crypto/rand"
+	cryptorand "crypto/rand"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -25,9 +26,17 @@ const (
 // token is 128 random bits in hexadecimal. It identifies one attempt to deliver an event.
 type token [32]byte
 
-func newToken() (t token) {
+// tokenSource makes tokens that cannot be guessed. It is not safe for concurrent use.
+type tokenSource struct{ generator *rand.ChaCha8 }
+
+func (s *tokenSource) next() (t token) {
+	if s.generator == nil {
+		var seed [32]byte
+		cryptorand.Read(seed[:]) // never fails
+		s.generator = rand.NewChaCha8(seed)
+	}
 	var random [len(t) / 2]byte
-	rand.Read(random[:]) // never fails
+	_, _ = s.generator.Read(random[:]) // never fails
 	hex.Encode(t[:], random[:])
 	return t
 }

@@ -367,3 +367,17 @@ func FuzzAnswer(f *testing.F) {
 		}
 	})
 }
+
+func TestTokensDifferWithinAndBetweenSources(t *testing.T) {
+	seen := map[token]bool{}
+	for range 2 {
+		var source tokenSource
+		for range 2 {
+			next := source.next()
+			if seen[next] || next.isRepeat() {
+				t.Errorf("got %s", next)
+			}
+			seen[next] = true
+		}
+	}
+}

@@ -30,6 +30,7 @@ type groupSender struct {
 	router    router
 	converter converter
 	sites     sites
+	tokens    tokenSource
 	taken     []*delivery.Event
 	reply     []byte
 	prefetch  int
@@ -188,7 +189,7 @@ func (s *groupSender) deliver(ev *delivery.Event, p *repeat) {
 	n, r := s.native, &s.router
 	now := n.budget.Now()
 	at := s.sites.best(p != nil, now)
-	a := &attempt{token: newToken(), flight: &s.flight, via: at.via, load: at.load, event: ev, size: len(ev.Tail), repeat: p}
+	a := &attempt{token: s.tokens.next(), flight: &s.flight, via: at.via, load: at.load, event: ev, size: len(ev.Tail), repeat: p}
 	if p != nil {
 		a.token.markRepeat()
 	}

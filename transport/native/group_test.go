@@ -430,14 +430,14 @@ func TestOnlyNewAnswersToAnOldConnectionsEventsExtendTheTime(t *testing.T) {
 		next    func(token) token
 		repeats int
 	}{
-		"new":      {func(token) token { return newToken() }, 0},
+		"new":      {func(token) token { return new(tokenSource).next() }, 0},
 		"repeated": {func(last token) token { return last }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onEitherNode(t, 5*time.Second, func(t *testing.T, c *groupCluster, at int) {
 				w := c.work(at, "orders", frozen)
 				c.publish(0, "e", 1)
-				old := newToken()
+				old := new(tokenSource).next()
 				for range 10 {
 					time.Sleep(10 * time.Second)
 					old = test.next(old)

@@ -242,7 +242,9 @@ func (r *router) giveWorker(m *Msg, bundle *delivery.Event) error {
 
 // receiveEvent handles one message of a bundle with hopsEvent.
 func (r *router) receiveEvent(m *Msg) error {
-	r.native.servesWorkers.Store(true)
+	if !r.native.servesWorkers.Load() {
+		r.native.servesWorkers.Store(true)
+	}
 	r.matches = r.native.subjects.Match(r.matches[:0], r.subject)
 	defer clear(r.matches)
 	bundle := envelope{subject: r.subject}.bundle([]Msg{*m})
