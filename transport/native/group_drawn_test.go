@@ -75,6 +75,7 @@ func (c drawnGroup) wantAllSettled(published int) {
 		}
 	})
 	for i, n := range c.nodes {
+		c.wantEmptyFlight(i)
 		waiting, inFlight := n.hub.Backlog()
 		if waiting+inFlight != 0 || len(n.attempts.byToken) != 0 {
 			c.t.Errorf("node %d still has %d events and %d attempts", i, waiting+inFlight, len(n.attempts.byToken))

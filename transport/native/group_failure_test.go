@@ -211,7 +211,7 @@ func TestEventThatCrashesTheOnlyWorkerLetsTheOthersPassWithoutRetry(t *testing.T
 			time.Sleep(2 * time.Second)
 		}
 		c.wantCounts(999, 0)
-		if got := c.findings(0); !strings.Contains(got, "keeps failing on an event") {
+		if got := c.findings(0); !strings.Contains(got, "keeps failing on an event: \"the worker disconnected") {
 			t.Errorf("findings between two crashes: %s", got)
 		}
 		time.Sleep(time.Minute)
@@ -353,6 +353,7 @@ func TestRepeatExpiresWithAndWithoutAWorker(t *testing.T) {
 				}
 				time.Sleep(20 * time.Second)
 				c.want(0, 0, 3)
+				c.wantEmptyFlight(0)
 				if s := c.stats(); s.Expired != 3 || s.Queued != 0 {
 					t.Errorf("stats: %+v", s)
 				}
@@ -405,6 +406,7 @@ func TestHandOverRecallsTheRepeats(t *testing.T) {
 		hub := c.nodes[0].hub
 		defer hub.Pause()()
 		parcels, err := hub.Peek(t.Context(), 100, 1<<20)
+		c.wantEmptyFlight(0)
 		events := 0
 		for _, p := range parcels {
 			events += len(p.Events)

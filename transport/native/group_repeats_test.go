@@ -214,6 +214,32 @@ func TestSuspectsThatHaveCrashedAWorkerTakeTurns(t *testing.T) {
 	}
 }
 
+func TestSuspectThatHasCrashedAWorkerFollowsThoseThatAreLostLater(t *testing.T) {
+	var r repeatsRun
+	r.first(lost, 1)
+	r.end(lost, r.wantSent(t, 1)...)
+	r.wait(lastBackoff)
+	r.first(lost, 2, 3)
+	r.acknowledged(r.wantSent(t, 2)[0])
+	r.acknowledged(r.wantSent(t, 3)[0])
+	sent := r.wantSent(t, 1)
+	r.first(lost, 4)
+	r.end(naked, sent...) // it is no suspect any more
+	r.wait(lastBackoff)
+	if sent = r.wantSent(t, 4, 1); sent[1].crashed || sent[1].alone {
+		t.Errorf("after a Nak, it is %+v", *sent[1])
+	}
+}
+
+func TestReportHasNoFailureForEventsThatWereOnlyNotSent(t *testing.T) {
+	var r repeatsRun
+	r.first(unsent, 1)
+	r.wait(time.Minute)
+	if got := r.report(r.now); got != (delivery.GroupReport{Waiting: 1}) {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestLimitsOfRepeats(t *testing.T) {
 	for name, test := range map[string]struct {
 		events, size int

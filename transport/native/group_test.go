@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,10 +36,13 @@ type groupNode struct {
 	*Native
 	hub    *delivery.Hub
 	stalls stalls
+	sender atomic.Pointer[groupSender] // the latest
 }
 
 func (n *groupNode) Subscriber(r *delivery.Receiver, t *topics.Topic, s *topics.Subscription) delivery.Sender {
-	return n.GroupSender(r, t.Name, s.Group)
+	sender := n.GroupSender(r, t.Name, s.Group)
+	n.sender.Store(sender.(*groupSender))
+	return sender
 }
 
 func (*groupNode) Link(*delivery.Receiver, *topics.Topic, *topics.Link) delivery.Sender { return nil }
@@ -166,8 +170,8 @@ func (c *groupCluster) work(node int, pattern string, handle handler) *testWorke
 			taken := client.Take(nil, math.MaxUint64)
 			for _, d := range taken {
 				for m := new(Msg); d.Next(m); {
-					if !strings.Contains(string(m.Data[:m.Header]), "floe.id: ") {
-						c.t.Errorf("no id in %q", m.Data)
+					if !strings.Contains(string(m.Data[:m.Header]), "floe.id: ") || string(d.Subject) != "orders" {
+						c.t.Errorf("got %q on %q, want an id and the topic", m.Data, d.Subject)
 					}
 					c.with(func() { c.received[string(m.Data[m.Header:])]++ })
 					buffer <- message{string(m.Reply), string(m.Data[m.Header:])}
@@ -591,12 +595,7 @@ func TestHandOverRecallsTheEventsInFlight(t *testing.T) {
 		w := c.work(at, "orders", frozen)
 		c.publish(0, "e", 2*groupWindow)
 		time.Sleep(time.Second)
-		c.nodes[0].attempts.mu.Lock()
-		var sender *groupSender
-		for _, a := range c.nodes[0].attempts.byToken {
-			sender = a.flight.sender
-		}
-		c.nodes[0].attempts.mu.Unlock()
+		sender := c.nodes[0].sender.Load()
 		c.nodes[0].hub.Hold(map[uint64]bool{c.group.View().Graph.Topic("orders").Subscriptions[0].Serial: true})
 		sender.Recall()
 		w.kill()
