@@ -174,13 +174,10 @@ func TestTraceOutcomeFollowsSenderReports(t *testing.T) {
 
 func TestTraceOfAQueueGroupsEventDoesNotWaitForAnotherInFlight(t *testing.T) {
 	withDurableTopic(t, func(t *testing.T, run *durableRun) {
-		run.g.Commit(fsm.RaiseVersion{Version: fsm.Version10})
-		run.g.unsubscribe("a", "s")
-		run.g.Commit(fsm.AddGroup{Topic: "a", Name: "g"})
+		group := run.useGroup()
 		trace := run.Topic("a").Trace(2)
 		defer trace.End()
 		run.acknowledged("a", 0, 2)
-		group := run.receivers()[0]
 		group.DoneWith(group.Take(nil, 2, 1<<20)[1])
 		if first, second := nextRecord(t, trace).Offers[0].Fate, nextRecord(t, trace).Offers[0].Fate; first != Sent || second != Delivered {
 			t.Errorf("the events are %v and %v", first, second)

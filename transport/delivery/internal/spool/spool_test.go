@@ -29,6 +29,22 @@ var record = Record{At: 7, Tag: 8, Cost: -9, Data: []byte("hi")}
 
 func after(records int64) Pos { return Pos{Offset: records * Size(len(record.Data)), Events: records} }
 
+func TestKeptCountsOnlyTheSegmentsOfTheRecordsAroundAGap(t *testing.T) {
+	s := New(Dir(t.TempDir()))
+	defer s.Close()
+	l := s.NewLog(true)
+	for n := range int64(12) { // three segments of four records
+		if _, err := l.Write(after(n), after(n+1), after(4).Offset, slices.Values([]Record{record})); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct{ from, to, kept int64 }{{1, 3, 2}, {1, 6, 5}, {2, 9, 3}, {4, 8, 0}, {4, 11, 3}} {
+		if got := l.Kept(after(c.from), after(c.to)); got != after(c.kept).Offset {
+			t.Errorf("%+v: got %d bytes, want %d", c, got, after(c.kept).Offset)
+		}
+	}
+}
+
 func TestWrittenFilesMatchTheGoldenFormat(t *testing.T) {
 	dir := t.TempDir()
 	s := New(Dir(dir))

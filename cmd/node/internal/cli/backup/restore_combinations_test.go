@@ -242,6 +242,9 @@ func (h *accessHistory) checkOutput(t *testing.T, n restoredNode) {
 	if n.isOneOf(olderDir, laggingDir, equalDir) && named != "" {
 		t.Errorf("%s: the plan doubts a directory that ends with the backup's access: %s", n, named)
 	}
+	if n.isOneOf(formerDir, foreignDir) && !strings.Contains(n.output, "cannot tell") {
+		t.Errorf("%s: want the advice for a directory of unknown age: %s", n, n.output)
+	}
 	if n.isOneOf(newerDir, rescuedDir) && (!strings.Contains(n.output, "have changed since the backup") || strings.Contains(n.output, "empty directories")) {
 		t.Errorf("%s: want the advice for a directory that may be newer: %s", n, n.output)
 	}
