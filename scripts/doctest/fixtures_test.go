@@ -113,7 +113,7 @@ floe start --id east --bind 10.1.0.1 --data east
 `,
 		before: map[string]string{
 			"floe policy remove 'orders.>'":                              "floe policy set 'orders.>' --durable",
-			"floe group add orders.new billing":                          "floe create orders.new\nfloe policy set 'orders.>' --durable",
+			"floe group add orders.new billing":                          "floe create orders.new videos.new\nfloe policy set 'orders.>' --durable\nfloe policy set videos.new --durable",
 			"floe config check floe.toml":                                `echo 'log-level = "debug"' > floe.toml`,
 			"floe destroy A":                                             "floe create A B",
 			"floe import bridge":                                         "floe create Rain",
