@@ -20,7 +20,7 @@ var charts = map[string]chart{
 	iceSuite: {"benchmarks-icestorm.svg", "Ice events delivered per second", delivered,
 		regexp.MustCompile(`^1 publisher.*(256 B|4 KiB)$`)},
 	natsSuite: {"benchmarks-nats-server.svg", "NATS messages delivered per second", delivered,
-		regexp.MustCompile(`^(1 publisher, (1 subscriber|8 subscribers)|2 nodes.*), (256 B|4 KiB)$`)},
+		regexp.MustCompile(`^(1 publisher, (1 subscriber|8 subscribers)|2 nodes.*), (256 B|4 KiB)$|^16 subjects`)},
 	"changes": {"benchmarks-etcd.svg", "Changes per second on three nodes", changesRate, regexp.MustCompile(``)},
 }
 

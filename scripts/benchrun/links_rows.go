@@ -140,7 +140,7 @@ func fullSpeedRows() []row {
 	manyTopics := noDelay.withLinks(16)
 	return slices.Concat(
 		noDelay.besideGateway(1.3, smallEvent), noDelay.besideGateway(1.1, largeEvent),
-		manyTopics.besideGateway(1, smallEvent), manyTopics.besideGateway(1, largeEvent),
+		manyTopics.besideGateway(1.1, smallEvent), manyTopics.besideGateway(1, largeEvent),
 		noRate.besideGateway(1.2, smallEvent), noRate.besideGateway(1, largeEvent))
 }
 

@@ -33,6 +33,7 @@ type natsCluster struct {
 	nodes int
 	far   bool // the delay line is between the nodes
 	tls   bool // all connections use TLS, and both ends present certificates
+	grant bool // clients log in, and may use only allSubjects
 	// jetStream gives nats-server a file store that syncs before each acknowledgement.
 	jetStream bool
 }
@@ -41,7 +42,8 @@ type natsCluster struct {
 type natsFleet struct {
 	fleet
 	natsCluster
-	clients []*nats.Conn
+	clients  []*nats.Conn
+	password string // empty if clients do not log in
 }
 
 // with starts the cluster, calls measure, and stops the cluster. On floe it first creates a topic for each subject.
@@ -66,6 +68,9 @@ func (c natsCluster) with(ctx context.Context, b *bench, kind system, subjects [
 			err = f.startPeer(ctx, configs)
 		} else {
 			err = f.startFloe(ctx, b.floePath, configs, subjects)
+			if err == nil && c.grant {
+				err = f.grantAccess(ctx, b)
+			}
 		}
 		if err == nil {
 			s, err = measure(f)
@@ -117,6 +122,10 @@ func (f *natsFleet) startPeer(ctx context.Context, nodes []nodeConfig) error {
 			routes = fmt.Sprintf("routes: [%q]", "nats://"+advertised(nodes[1]))
 		}
 		config := fmt.Sprintf("listen: %q\n%s\n", n.nats, tls)
+		if f.grant {
+			config += peerGrant
+			f.password = peerPassword
+		}
 		if f.jetStream {
 			config += fmt.Sprintf("server_name: %s\njetstream {store_dir: %q, sync_interval: always}\n", n.id, n.dir)
 		}
@@ -220,6 +229,9 @@ func (f *natsFleet) dial(address string) (*nats.Conn, error) {
 	if f.tls {
 		files := certificateFiles(f.dir, clientName)
 		options = append(options, nats.RootCAs(files.CA), nats.ClientCert(files.Cert, files.Key))
+	}
+	if f.password != "" {
+		options = append(options, nats.UserInfo(natsUser, f.password))
 	}
 	if f.far {
 		options = append(options, nats.NoReconnect()) // it would dial outside the namespace

@@ -16,20 +16,33 @@ import (
 // natsQuiet is how long to wait after the latest event before the missing events count as lost.
 const natsQuiet = 1500 * time.Millisecond
 
-// natsLoad publishes on the first node at full speed, to the topics in turn. Every subscriber is on the last node and
-// subscribes to every topic. Each client has its own connection.
+// natsInterest is the way in which a subscriber subscribes to all subjects.
+type natsInterest int
+
+const (
+	literals   natsInterest = iota // a subscription to each
+	wildcard                       // one subscription to allSubjects
+	queueGroup                     // the same, as a member of one queue group
+)
+
+const allSubjects = "bench.>"
+
+// natsLoad publishes on the first node at full speed, on the subjects in turn. Every subscriber is on the last node.
+// Each client has its own connection.
 type natsLoad struct {
 	natsCluster
-	publishers, subscribers, topics int
-	size, events                    int // payload size in bytes; number of events per publisher
+	publishers, subscribers int
+	interest                natsInterest
+	subjects, topics        int // the first subjects are topics in floe
+	size, events            int // payload size in bytes; number of events per publisher
 }
 
 func (l natsLoad) run(ctx context.Context, b *bench, kind system) (sample, error) {
-	subjects := make([]string, l.topics)
+	subjects := make([]string, l.subjects)
 	for i := range subjects {
 		subjects[i] = fmt.Sprintf("bench.%d", i)
 	}
-	return l.with(ctx, b, kind, subjects, func(f *natsFleet) (sample, error) {
+	return l.with(ctx, b, kind, subjects[:l.topics], func(f *natsFleet) (sample, error) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		runtime.GC() // the previous run must not affect this one
@@ -43,8 +56,8 @@ func (l natsLoad) run(ctx context.Context, b *bench, kind system) (sample, error
 		}
 		subscribing := time.Since(begin)
 		s, err := l.measure(ctx, f, subjects, sinks)
-		if err == nil && l.topics > 1 {
-			s[natsSubscribed] = float64(l.topics*l.subscribers) / subscribing.Seconds()
+		if err == nil && l.interest == literals && l.subjects > 1 {
+			s[natsSubscribed] = float64(l.subjects*l.subscribers) / subscribing.Seconds()
 		}
 		return s, err
 	})
@@ -56,8 +69,15 @@ func (l natsLoad) subscribe(ctx context.Context, f *natsFleet, subjects []string
 	if err != nil {
 		return err
 	}
+	group := ""
+	if l.interest == queueGroup {
+		group = "bench"
+	}
+	if l.interest != literals {
+		subjects = []string{allSubjects}
+	}
 	if len(subjects) == 1 {
-		sub, err := conn.Subscribe(subjects[0], sink.receive)
+		sub, err := conn.QueueSubscribe(subjects[0], group, sink.receive)
 		if err != nil {
 			return err
 		}
@@ -101,7 +121,10 @@ func (l natsLoad) measure(ctx context.Context, f *natsFleet, subjects []string, 
 		publishers.Go(func() { errs[i] = l.publish(ctx, conn, i, subjects) })
 	}
 	publishers.Wait()
-	due := float64(l.events * l.publishers * l.subscribers)
+	due := float64(l.events * l.publishers)
+	if l.interest != queueGroup {
+		due *= float64(l.subscribers)
+	}
 	count, end := natsDrain(ctx, sinks, due)
 	if count == 0 {
 		errs = append(errs, errors.New("no event arrived"))

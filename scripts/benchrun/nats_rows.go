@@ -57,12 +57,13 @@ func natsRows(o *options) []row {
 				name: name + ", " + sizeText(p.size), table: natsRates, short: p.size == 256 && !s.far,
 				targets: []target{ahead(delivered), noMoreCPU, noLoss},
 				runner: natsLoad{
-					natsCluster: s.natsCluster, publishers: s.publishers, subscribers: s.subscribers, topics: 1,
+					natsCluster: s.natsCluster, publishers: s.publishers, subscribers: s.subscribers, subjects: 1, topics: 1,
 					size: p.size, events: int(float64(p.events) * s.share * scale),
 				},
 			})
 		}
 	}
+	all = append(all, mixedRows(scale)...)
 	for _, r := range []struct {
 		natsCluster
 		count float64
@@ -81,7 +82,7 @@ func natsRows(o *options) []row {
 	return append(all, row{
 		name: groupDigits(int64(topics)) + " subscriptions", table: natsMany, short: true,
 		targets: []target{ahead(natsSubscribed), ahead(delivered), noMoreCPU, noLoss},
-		runner: natsLoad{natsCluster: one, publishers: 1, subscribers: 1, topics: topics, size: 256,
+		runner: natsLoad{natsCluster: one, publishers: 1, subscribers: 1, subjects: topics, topics: topics, size: 256,
 			events: int(500_000 * scale)},
 	})
 }

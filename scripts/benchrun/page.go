@@ -18,9 +18,9 @@ const (
 	maxColumns = 4
 )
 
-// standalone lists the suites whose blocks state their own origin, and that no chart sums up. Each can be
-// rendered without the others, and the others without it.
-var standalone = []string{equalSuite, rmrSuite, "scale", linksSuite, groupsSuite}
+// standalone lists the suites whose blocks state their own origin. Each can be rendered without the others, and the
+// others without it.
+var standalone = []string{equalSuite, natsSuite, rmrSuite, "scale", linksSuite, groupsSuite}
 
 // errIncomplete is returned if rows lack results. A page without them could hide where floe is behind.
 var errIncomplete = errors.New("nothing was written, because these rows have no result")
@@ -64,14 +64,14 @@ func render(dir, manual string) error {
 			}
 			s.rows = append(s.rows, got)
 		}
+		if c, ok := charts[name]; ok {
+			files[filepath.Join(manual, filepath.Dir(summaryPage), c.file)] = c.draw(s)
+		}
 		if slices.Contains(standalone, name) {
 			blocks[name] = s.ownOriginText() + s.tables()
 			continue
 		}
 		sections, blocks[name] = append(sections, s), s.tables()
-		if c, ok := charts[name]; ok {
-			files[filepath.Join(manual, filepath.Dir(summaryPage), c.file)] = c.draw(s)
-		}
 	}
 	if len(missing) > 0 {
 		return fmt.Errorf("%w:\n%s", errIncomplete, strings.Join(missing, "\n"))
