@@ -34,7 +34,8 @@ type edge[T any] struct {
 type node[T any] struct {
 	entries    *Entry[T]
 	star, rest *node[T] // the children * and >, which are also in edges
-	uses       int      // number of entries in this node and its descendants
+	uses       int32    // number of entries in this node and its descendants
+	literals   int32    // number of those entries whose next token is literal
 }
 
 // Len returns the number of entries.
@@ -96,7 +97,7 @@ func (e *Entry[T]) unlink(head *Entry[T]) *Entry[T] {
 
 // walk returns the trie node of a pattern. It adds uses to the count of each node on the path, creating missing nodes
 // and detaching those whose count drops to zero.
-func (x *Index[T]) walk(pattern string, uses int) *node[T] {
+func (x *Index[T]) walk(pattern string, uses int32) *node[T] {
 	n := &x.root
 	for token := range strings.SplitSeq(pattern, ".") {
 		at := edge[T]{n, token}
@@ -112,6 +113,8 @@ func (x *Index[T]) walk(pattern string, uses int) *node[T] {
 			at.from.star = x.edges[at]
 		case ">":
 			at.from.rest = x.edges[at]
+		default:
+			at.from.literals += uses
 		}
 	}
 	return n
@@ -140,6 +143,9 @@ func (x *Index[T]) match(dst []T, n *node[T], subject []byte) []T {
 	}
 	if n.star != nil {
 		dst = x.match(dst, n.star, after)
+	}
+	if n.literals == 0 {
+		return dst
 	}
 	if next := x.edges[edge[T]{n, string(token)}]; next != nil && next != n.star && next != n.rest {
 		dst = x.match(dst, next, after)

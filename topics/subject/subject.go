@@ -3,7 +3,6 @@
 package subject
 
 import (
-	"bytes"
 	"strconv"
 	"strings"
 )
@@ -72,13 +71,28 @@ func isEscape(s string) bool {
 
 // TopicName reverses [Append]. It reports false if no name has that subject.
 func TopicName(subject []byte) (name string, ok bool) {
-	if name = string(subject); name == emptyName {
+	return topicName(string(subject)) // this is inlined, so that a short name can stay on the caller's stack
+}
+
+func topicName(subject string) (name string, ok bool) {
+	if isVerbatim(subject) {
+		return subject, true
+	}
+	if subject == emptyName {
 		return "", true
 	}
-	if strings.Contains(name, "%") {
-		name = unescape(name)
+	name = unescape(subject)
+	return name, string(Append(make([]byte, 0, 128), name)) == subject
+}
+
+// isVerbatim reports whether a subject is also the name of its topic.
+func isVerbatim(subject string) bool {
+	for i := range len(subject) {
+		if !ordinary(subject[i]) && needsEscape(subject, i) {
+			return false
+		}
 	}
-	return name, bytes.Equal(Append(make([]byte, 0, 128), name), subject)
+	return subject != ""
 }
 
 func unescape(s string) string {

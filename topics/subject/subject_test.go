@@ -34,6 +34,9 @@ func FuzzTopicName(f *testing.F) {
 		if back, ok := TopicName(s); !ok || back != name || !Literal(string(s)) || strings.ContainsAny(string(s), " \t\r\n") {
 			t.Fatalf("%q became %q, and then %q, %t", name, s, back, ok)
 		}
+		if topic, ok := TopicName([]byte(name)); ok && string(Append(nil, topic)) != name {
+			t.Fatalf("%q is not the subject of %q", name, topic)
+		}
 	})
 }
 

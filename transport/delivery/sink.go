@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"strings"
 	"sync"
 
 	"floe/topics"
@@ -98,7 +99,7 @@ func (h *Hub) lookUp(name string) namedTopic {
 	if ok {
 		return found
 	}
-	t := graph.Topic(name)
+	t := graph.Topic(strings.Clone(name)) // the copy spares the caller an allocation if the name is cached
 	if t == nil {
 		return namedTopic{}
 	}

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // group is a fake cluster that all nodes of a test share.
 type group struct{ *fakecluster.Cluster }
 
-func newGroup(t *testing.T, names ...string) *group {
+func newGroup(t testing.TB, names ...string) *group {
 	g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
 	g.do(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: 1})
 	for _, name := range names {
@@ -32,7 +32,7 @@ func newGroup(t *testing.T, names ...string) *group {
 	return g
 }
 
-func (g *group) do(t *testing.T, op fsm.Op) {
+func (g *group) do(t testing.TB, op fsm.Op) {
 	t.Helper()
 	if _, err := g.Commit(op); err != nil {
 		t.Fatal(err)

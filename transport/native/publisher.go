@@ -2,6 +2,7 @@ package native
 
 import (
 	"bytes"
+	"strings"
 
 	"floe/topics"
 	"floe/topics/subject"
@@ -123,7 +124,7 @@ func (n *Native) lookUp(name string) (t *delivery.Topic, events bool) {
 		t, sinkOnly := hub.Lookup(name)
 		return t, !sinkOnly
 	}
-	t = n.config.Hub.Topic(name)
+	t = n.config.Hub.Topic(strings.Clone(name)) // the copy keeps name off the heap
 	return t, t != nil
 }
 
