@@ -34,12 +34,21 @@ func (m *Msg) size() int { return msgHead + len(m.Reply) + len(m.Data) }
 
 // bundle copies messages into a bundle, which the caller must release.
 func (e envelope) bundle(msgs []Msg) *delivery.Event {
+	ev := delivery.BorrowBundle(len(msgs), e.bundleSize(msgs))
+	ev.Tail = e.appendBundle(ev.Tail, msgs)
+	return ev
+}
+
+func (e *envelope) bundleSize(msgs []Msg) int {
 	size := envelopeHead + len(e.subject) + len(e.group)
 	for i := range msgs {
 		size += msgs[i].size()
 	}
-	ev := delivery.BorrowBundle(len(msgs), size)
-	b := binary.BigEndian.AppendUint16(ev.Tail, uint16(len(e.subject)))
+	return size
+}
+
+func (e *envelope) appendBundle(b []byte, msgs []Msg) []byte {
+	b = binary.BigEndian.AppendUint16(b, uint16(len(e.subject)))
 	b = binary.BigEndian.AppendUint16(b, uint16(len(e.group)))
 	b = append(append(append(b, e.hops), e.subject...), e.group...)
 	for i := range msgs {
@@ -52,8 +61,7 @@ func (e envelope) bundle(msgs []Msg) *delivery.Event {
 		}
 		b = append(b, m.Data...)
 	}
-	ev.Tail = b
-	return ev
+	return b
 }
 
 // openBundle splits a bundle into its envelope and its encoded messages.

@@ -73,8 +73,8 @@ func (c *Client) Close() {
 	}
 }
 
-// put queues bundle, which encodes msgs, for s. If s reaches its message limit, only the first messages are queued. It
-// returns the number queued.
+// put queues bundle, which encodes msgs, for s. If bundle is nil, the messages join the queue's parcel. If s reaches its
+// message limit, only the first messages are queued. It returns the number queued.
 func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Event, now int64) int {
 	if g := c.guard.Load(); g != nil && !s.private && !g.receives(r.subject) {
 		return 0
@@ -89,13 +89,20 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Ev
 		return 0
 	}
 	took := int(min(uint64(len(msgs)), s.limit-s.received))
-	if took < len(msgs) {
+	if took < len(msgs) && bundle != nil {
 		bundle = envelope{subject: r.subject}.bundle(msgs[:took])
 		defer bundle.Release()
 	}
 	s.received += uint64(took)
 	c.native.counts.offered.Add(uint64(took))
-	r.pacer.note(q.offer(item{r.topic, bundle}, uint64(s.slot)<<topicBits|uint64(r.topic&topicMask), now))
+	var queued pressure
+	var full *delivery.Event
+	if tag := uint64(s.slot)<<topicBits | uint64(r.topic&topicMask); bundle != nil {
+		queued = q.offer(item{r.topic, bundle}, tag, now)
+	} else {
+		queued, full = q.offerInParcel(r.topic, tag, &envelope{subject: r.subject}, msgs[:took], now)
+	}
+	r.pacer.note(queued)
 	due, exhausted := c.due, s.received == s.limit
 	c.due = r.burst
 	q.mu.Unlock()
@@ -106,6 +113,9 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Ev
 	}
 	if exhausted {
 		c.expire(s)
+	}
+	if full != nil {
+		r.release(full)
 	}
 	return took
 }
@@ -123,23 +133,31 @@ func (c *Client) Take(dst []Delivery, mark uint64) []Delivery {
 		if ev == nil {
 			break
 		}
-		e, msgs, _ := openBundle(ev.Tail)
-		d := Delivery{ID: c.slots.ids[tag>>topicBits], Subject: e.subject, msgs: msgs}
 		size += len(ev.Tail)
-		if g := c.guard.Load(); g != nil {
-			var permitted bool
-			if d.Subject, permitted = g.open(d.Subject); !permitted { // it was queued under an earlier grant
-				c.writer.Wake() // an empty result must not stop the writer
-				continue
-			}
-			d.guard = g
+		for bundle := range contentsOf(ev, tag) {
+			dst = c.appendDelivery(dst, bundle)
 		}
-		dst = append(dst, d)
 	}
 	if q.taken > 0 {
 		c.native.counts.delivered.Add(uint64(q.taken))
 	}
 	return dst
+}
+
+// appendDelivery appends a bundle that was taken from the queue, if the client may still receive it. queue.mu must be held.
+func (c *Client) appendDelivery(dst []Delivery, bundle content) []Delivery {
+	e, msgs, _ := openBundle(bundle.data)
+	d := Delivery{ID: c.slots.ids[bundle.tag>>topicBits], Subject: e.subject, msgs: msgs, guard: c.guard.Load()}
+	if d.guard == nil {
+		return append(dst, d)
+	}
+	name, permitted := d.guard.open(d.Subject)
+	if !permitted { // it was queued under an earlier grant
+		c.writer.Wake() // an empty result must not stop the writer
+		return dst
+	}
+	d.Subject = name
+	return append(dst, d)
 }
 
 // Mark returns the queue position that follows the last message queued so far.

@@ -45,8 +45,9 @@ type queue struct {
 
 	mu       sync.Mutex
 	events   *delivery.Queue
-	taken    int    // events returned by the last take; they count against the budget until the next take
-	position uint64 // total number of events taken
+	open     *parcel // follows the entries of events; nil if there is none. See sealed
+	taken    int     // events returned by the last take; they count against the budget until the next take
+	position uint64  // total number of events taken
 	meter    pressureMeter
 	items    []item // result of the last take; its array is reused
 	dropped  uint64 // drops of q.events already added to missed and totalMissed
@@ -58,7 +59,7 @@ type queue struct {
 	tooSlow  bool // this node disconnects the reader for not reading
 	// byTopic holds a subscriber's counters by the low topicBits of the id. It is nil in a queue for another node.
 	byTopic map[topics.ID]*tally
-	// untallied counts drops from the spool, whose topics are not known.
+	// untallied counts drops of parcels and from the spool, whose topics are not known.
 	untallied uint64
 }
 
@@ -80,7 +81,7 @@ func (n *Native) newQueue(owner delivery.Owner, missed *atomic.Uint64) *queue {
 		}
 	}
 	owner.Dropped = func(tag uint64) {
-		if t := q.byTopic[topics.ID(tag&topicMask)]; t != nil {
+		if t := q.byTopic[topics.ID(tag&topicMask)]; t != nil && tag != parcelTag {
 			t.dropped++
 			q.untallied-- // cancels the increment that countDrops will make
 		}
@@ -104,22 +105,64 @@ func (q *queue) put(i item, now int64) {
 
 // offer is like put, but does not wake the reader. q.mu must be held.
 func (q *queue) offer(i item, tag uint64, now int64) pressure {
-	ev := i.event
-	if q.stopped {
+	if admitted := q.admit(i.topic, tag, i.event.Count()); !admitted {
 		return pressure{stalled: true}
 	}
+	q.sealed().OfferTagged(i.event, now, tag)
+	q.countDrops()
+	return q.meter.measure(q.position, q.events.Bytes(), now)
+}
+
+// offerInParcel is like offer for a bundle of msgs that no other queue gets. If that fills the parcel, it returns the
+// parcel's entry, which the caller must pass to [router.release]. q.mu must be held.
+func (q *queue) offerInParcel(topic topics.ID, tag uint64, e *envelope, msgs []Msg, now int64) (_ pressure, full *delivery.Event) {
+	if admitted := q.admit(topic, tag, len(msgs)); !admitted {
+		return pressure{stalled: true}, nil
+	}
+	if q.open == nil {
+		q.open = newParcel(now)
+	}
+	q.open.add(tag, e, msgs)
+	if q.open.isFull() {
+		full = q.seal()
+	}
+	return q.meter.measure(q.position, q.events.Bytes(), now), full
+}
+
+// admit counts offered events, and reports whether they are to be queued. q.mu must be held.
+func (q *queue) admit(topic topics.ID, tag uint64, events int) bool {
+	if q.stopped {
+		return false
+	}
 	if q.closed {
-		q.countAbandoned(ev.Count())
-		return pressure{stalled: true}
+		q.countAbandoned(events)
+		return false
 	}
 	if q.byTopic != nil {
 		t := q.tally(tag)
-		t.topic = i.topic
-		t.put += uint64(ev.Count())
+		t.topic = topic
+		t.put += uint64(events)
 	}
-	q.events.OfferTagged(ev, now, tag)
+	return true
+}
+
+// seal moves the open parcel to q.events, and returns its entry, which the caller must release. q.mu must be held.
+func (q *queue) seal() *delivery.Event {
+	since := q.open.since
+	entry, tag := q.open.seal()
+	q.open = nil
+	q.events.OfferTagged(entry, since, tag)
 	q.countDrops()
-	return q.meter.measure(q.position, int(q.events.Bytes()), now)
+	return entry
+}
+
+// sealed returns q.events, after moving the open parcel there. Whatever reads, counts or follows the queued events
+// must use it. q.mu must be held.
+func (q *queue) sealed() *delivery.Queue {
+	if q.open != nil {
+		q.seal().Release()
+	}
+	return q.events
 }
 
 func (q *queue) tally(tag uint64) *tally {
@@ -133,7 +176,7 @@ func (q *queue) tally(tag uint64) *tally {
 }
 
 // mark returns the position that follows the last queued event. q.mu must be held.
-func (q *queue) mark() uint64 { return q.position + uint64(q.events.Waiting()) }
+func (q *queue) mark() uint64 { return q.position + uint64(q.sealed().Waiting()) }
 
 // passed reports whether all events before mark have left the queue. After drops it may become true late, but never
 // early. q.mu must be held.
@@ -156,7 +199,7 @@ func (q *queue) setLimits(l delivery.Limits) {
 	if q.unlimited.Load() {
 		return
 	}
-	q.events.SetLimits(l)
+	q.sealed().SetLimits(l)
 	q.countDrops()
 }
 
@@ -178,9 +221,10 @@ func (q *queue) stop() uint64 {
 	defer q.wake.Notify()
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	end := q.mark()
 	q.countDrops()
 	q.stopped = true
-	return q.mark() + q.dropped + q.noted
+	return end + q.dropped + q.noted
 }
 
 // exhausted reports whether the queue is stopped, and has neither events nor losses left for the reader.
@@ -196,7 +240,7 @@ func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.countDrops()
-	q.countAbandoned(q.events.Waiting())
+	q.countAbandoned(q.sealed().Waiting())
 	q.events.Close(delivery.Removed)
 	q.closed, q.taken = true, 0
 }
@@ -256,7 +300,7 @@ func (q *queue) take(limit int) batch {
 	clear(q.items)
 	b := batch{items: q.items[:0], missed: q.missed, gap: q.gap}
 	for size := 0; len(b.items) < limit && size < batchBytes; {
-		ev, topic := q.next()
+		ev, topic := q.next() // a parcel has parcelTag as its topic
 		if ev == nil {
 			break
 		}
@@ -277,13 +321,11 @@ func (q *queue) finish() {
 
 // next dequeues one event or bundle with its tag, or returns nil if none is available. q.mu must be held.
 func (q *queue) next() (*delivery.Event, uint64) {
-	ev, tag := q.events.TakeTagged()
+	ev, tag := q.sealed().TakeTagged()
 	if ev != nil {
 		q.taken += ev.Count()
 		q.position += uint64(ev.Count())
-		if q.byTopic != nil {
-			q.tally(tag).taken += uint64(ev.Count())
-		}
+		q.tallyTaken(ev, tag)
 	}
 	if q.untallied > 0 && q.events.Waiting() == 0 {
 		for _, t := range q.byTopic {
@@ -292,6 +334,15 @@ func (q *queue) next() (*delivery.Event, uint64) {
 		q.untallied = 0
 	}
 	return ev, tag
+}
+
+func (q *queue) tallyTaken(entry *delivery.Event, tag uint64) {
+	if q.byTopic == nil {
+		return
+	}
+	for c := range contentsOf(entry, tag) {
+		q.tally(c.tag).taken += uint64(c.count)
+	}
 }
 
 // wait is like take, but blocks until the batch is not empty. It returns io.EOF once the queue is exhausted.
@@ -314,25 +365,25 @@ func (q *queue) wait(ctx context.Context, limit int) (batch, error) {
 func (q *queue) len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.events.Waiting()
+	return q.sealed().Waiting()
 }
 
 // unsent returns the number of events that are queued or being written.
 func (q *queue) unsent() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.events.Waiting() + q.taken
+	return q.sealed().Waiting() + q.taken
 }
 
-// addTo adds the queue's per-topic counters to all. The topics of events dropped from the spool are unknown, so until
-// the queue is empty those drops are estimated in proportion to each topic's backlog.
+// addTo adds the queue's per-topic counters to all. The topics of some dropped events are unknown (see untallied), so
+// until the queue is empty those drops are estimated in proportion to each topic's backlog.
 func (q *queue) addTo(all map[topics.ID]delivery.Counts) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.closed { // close has counted what it dropped
 		q.countDrops()
 	}
-	waiting := uint64(q.events.Waiting())
+	waiting := uint64(q.sealed().Waiting())
 	for _, t := range q.byTopic {
 		id := t.topic
 		if t.put == 0 {

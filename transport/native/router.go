@@ -205,6 +205,8 @@ func (r *router) offer(msgs []Msg) {
 		switch {
 		case s.group != "":
 			members = append(members, s)
+		case len(r.matches) == 1:
+			r.giveOwn(s, msgs, now)
 		case s.client != nil || !r.noteServed(s, now):
 			if shared == nil {
 				shared = envelope{subject: r.subject, hops: 1}.bundle(msgs)
@@ -263,15 +265,39 @@ func (r *router) give(s *subscription, msgs []Msg, bundle *delivery.Event, now i
 	return took
 }
 
-// giveOwn offers msgs to a member of a queue group, in a bundle of their own, and returns how many it accepted.
+// giveOwn offers msgs to a subscription in a bundle that no other gets, and returns how many it accepted.
 func (r *router) giveOwn(s *subscription, msgs []Msg, now int64) int {
 	if s.members != nil {
 		return r.giveMembers(s, msgs, now)
 	}
-	bundle := envelope{r.subject, []byte(s.group), r.hops + 1}.bundle(msgs)
+	e := envelope{r.subject, []byte(s.group), r.hops + 1}
+	if r.mayParcel(s, e.bundleSize(msgs)) {
+		return r.giveInParcel(s, &e, msgs, now)
+	}
+	bundle := e.bundle(msgs)
 	took := r.give(s, msgs, bundle, now)
 	r.release(bundle)
 	return took
+}
+
+// mayParcel reports whether a bundle for s alone may join a parcel. Queue limits need small entries, and a bundle that may
+// have to be held (see [Client.hold]) must stay apart.
+func (r *router) mayParcel(s *subscription, size int) bool {
+	mayBeHeld := s.outlet != nil && r.from != nil && r.from.subscribed != 0
+	return size <= maxParceled && !mayBeHeld && !r.native.bundles.Load().urgent
+}
+
+func (r *router) giveInParcel(s *subscription, e *envelope, msgs []Msg, now int64) int {
+	if s.client != nil {
+		return r.give(s, msgs, nil, now)
+	}
+	queued, full := s.outlet.putInParcel(r.topic, e, msgs, now, r.burst)
+	r.pacer.note(s.pressure(queued, now))
+	r.reached = true
+	if full != nil {
+		r.release(full)
+	}
+	return len(msgs)
 }
 
 // offerGroups delivers msgs to queue groups. The publisher's node chooses among the members on all nodes.
@@ -349,7 +375,7 @@ func (r *router) share(members []*subscription, msgs []Msg, now int64) []Msg {
 // receive routes a bundle from another node.
 func (r *router) receive(topic topics.ID, bundle []byte) error {
 	e, msgs, ok := openBundle(bundle)
-	if !ok || e.hops == 0 {
+	if !ok || e.hops == 0 || topic >= parcelTag {
 		return errFrame
 	}
 	r.envelope, r.topic = e, topic

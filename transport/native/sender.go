@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"floe/topics"
 	"floe/transport/delivery"
 )
 
@@ -34,12 +35,26 @@ func (s *sender) put(i item, now int64, b *delivery.Burst) pressure {
 	s.queue.mu.Lock()
 	l := s.queue.offer(i, uint64(i.topic), now)
 	s.queue.mu.Unlock()
-	if b != nil && i.event.Count() == 1 && !s.due.Swap(true) {
+	s.schedule(i.event.Count(), b)
+	return l
+}
+
+// putInParcel is like put; see [queue.offerInParcel].
+func (s *sender) putInParcel(topic topics.ID, e *envelope, msgs []Msg, now int64, b *delivery.Burst) (pressure, *delivery.Event) {
+	s.queue.mu.Lock()
+	l, full := s.queue.offerInParcel(topic, uint64(topic), e, msgs, now)
+	s.queue.mu.Unlock()
+	s.schedule(len(msgs), b)
+	return l, full
+}
+
+// schedule arranges the sending of messages that were just queued.
+func (s *sender) schedule(messages int, b *delivery.Burst) {
+	if b != nil && messages == 1 && !s.due.Swap(true) {
 		b.Later(s)
 	} else {
 		s.queue.wake.Notify()
 	}
-	return l
 }
 
 // Flush implements [delivery.Flusher]. It never blocks.
@@ -63,7 +78,11 @@ func (s *sender) Flush() {
 // canSendNow reports whether the held batch is a single frame that the stream accepts without blocking.
 func (s *sender) canSendNow() bool {
 	stream, ok := s.stream.(promptStream)
-	return ok && len(s.held.items) == 1 && s.held.missed == 0 && stream.TakesAtOnce(len(s.held.items[0].event.Tail))
+	if !ok || len(s.held.items) != 1 || s.held.missed > 0 {
+		return false
+	}
+	only := s.held.items[0]
+	return only.topic != parcelTag && stream.TakesAtOnce(len(only.event.Tail))
 }
 
 // take dequeues the next batch into s.held, if that is empty. s.writing must be held.
@@ -133,23 +152,41 @@ func writeBatch(s Stream, b batch, last *delivery.Event) (*delivery.Event, error
 		}
 	}
 	parts := [][]byte{make([]byte, 9), nil}
+	write := func(kind byte, topic uint64, body []byte) error {
+		parts[0][0], parts[1] = kind, body
+		binary.BigEndian.PutUint64(parts[0][1:], topic)
+		return s.WriteFrame(parts...)
+	}
 	for k, i := range b.items {
-		kind, body := frameEvent, i.event.Tail
+		var err error
 		switch {
 		case i.event == last:
-			kind, body = frameRepeat, nil
-		case !i.event.IsBundle():
-			last = i.event
-		case k+1 < len(b.items) && b.items[k+1].event.IsBundle():
-			kind = frameBundle
+			err = write(frameRepeat, uint64(i.topic), nil)
+		case i.event.IsBundle():
+			err = writeBundles(write, i, k+1 < len(b.items) && b.items[k+1].event.IsBundle())
 		default:
-			kind = frameLastBundle
+			last = i.event
+			err = write(frameEvent, uint64(i.topic), i.event.Tail)
 		}
-		parts[0][0], parts[1] = kind, body
-		binary.BigEndian.PutUint64(parts[0][1:], uint64(i.topic))
-		if err := s.WriteFrame(parts...); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
 	return last, s.Flush()
+}
+
+// writeBundles writes a frame for a bundle, or for each bundle of a parcel. more is set if another bundle follows.
+func writeBundles(write func(kind byte, topic uint64, body []byte) error, i item, more bool) error {
+	left := i.event.Count()
+	for bundle := range contentsOf(i.event, uint64(i.topic)) {
+		left -= bundle.count
+		kind := frameBundle
+		if left == 0 && !more {
+			kind = frameLastBundle
+		}
+		if err := write(kind, bundle.tag, bundle.data); err != nil {
+			return err
+		}
+	}
+	return nil
 }

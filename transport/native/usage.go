@@ -22,7 +22,7 @@ func (q *queue) client() (name, address string) {
 func (q *queue) usage(now int64) clients.Usage {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	counts := q.events.Counts()
+	counts := q.sealed().Counts()
 	u := clients.Usage{
 		Delivered: counts.Delivered, Dropped: counts.Lost(), Backlog: counts.Queued,
 		BacklogBytes: int64(q.events.Bytes()),
