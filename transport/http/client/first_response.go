@@ -132,11 +132,21 @@ func (c *Client) readFirst(ctx context.Context, r request, out any) error {
 
 // sendToLiveNode calls send for the first node that passes a health check. ctx must have the call's deadline.
 func (c *Client) sendToLiveNode(ctx context.Context, r request, send func(address string, r request) error) error {
-	check := func(ctx context.Context, address string, _ request, _ time.Time) (reply, error) {
+	_, err := firstResponse[reply]{client: c, ask: c.checkHealth, use: send}.await(ctx, c.newRotation(), r)
+	return err
+}
+
+// checkHealth returns nil if r should go to the node. A node that is loading its data passes /healthz, but keeps the API's
+// requests waiting. The check for a file that changes nothing is therefore such a request.
+func (c *Client) checkHealth(ctx context.Context, address string, r request, _ time.Time) (reply, error) {
+	if r.change || sizeOf(r.body) == 0 {
 		return c.fetch(ctx, address, request{method: http.MethodGet, path: "/healthz"})
 	}
-	_, err := firstResponse[reply]{client: c, ask: check, use: send}.await(ctx, c.newRotation(), r)
-	return err
+	_, err := c.fetch(ctx, address, request{method: http.MethodGet, path: "/v1/members"})
+	if ctx.Err() == nil && !canFailOver(err) {
+		return reply{}, nil // if the node has refused the client, its response to r says why
+	}
+	return reply{}, err
 }
 
 // streamOpener opens a stream on one node, which must respond by the deadline.

@@ -15,8 +15,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"floe/cluster/wake"
 	"floe/scripts/floetest/memnet"
+	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -441,4 +444,26 @@ func TestStreamThatEndsAtOnceIsNotReopenedInABusyLoop(t *testing.T) {
 			t.Errorf("ten gaps took %v, want 1s", took)
 		}
 	})
+}
+
+func TestCheckOfAFileLeavesANodeThatIsLoading(t *testing.T) {
+	for name, members := range map[string]http.HandlerFunc{
+		"members are listed": respond(http.StatusOK, struct{}{}),
+		"members are denied": failure(api.Forbidden, "no"),
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			loading, port := floehttp.NewStarting(nil, hclog.NewNullLogger()), memnet.Listen(t)
+			go loading.Serve(port)
+			defer loading.Close()
+			routes := http.NewServeMux()
+			routes.Handle("GET /v1/members", members)
+			routes.Handle("POST /v1/routes/check", respond(http.StatusOK, api.Checked{OK: true}))
+			c := newClient(t, time.Minute, port.Addr().String(), serve(t, routes.ServeHTTP))
+			start := time.Now()
+			checked, err := c.CheckRoutes(t.Context(), "newrt|start\nnewrt|end\n")
+			if took := time.Since(start); err != nil || !checked.OK || took > client.DefaultTimeout {
+				t.Errorf("got %+v, %v after %v", checked, err, took)
+			}
+		})
+	}
 }
