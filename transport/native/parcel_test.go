@@ -293,3 +293,71 @@ func TestMixedSubjectsArriveInOrderUnderDrawnChanges(t *testing.T) {
 		})
 	}
 }
+
+// unreadNode adds a subscription of another node to all subjects. Only a publisher writes its stream, while open is set.
+func unreadNode(n *Native, open bool) (_ *subscription, frames chan []byte) {
+	near, far := newStreams()
+	o := &outlet{patterns: map[pattern]*subscription{}}
+	o.stream = &gatedStream{stream: near, open: open}
+	o.queue = n.newQueue(delivery.Owner{Kind: "node"}, new(atomic.Uint64))
+	n.setPattern(o, pattern{subject: ">"}, 1)
+	return o.patterns[pattern{subject: ">"}], far.in
+}
+
+func TestPublisherWritesASingleSmallMessageItself(t *testing.T) {
+	n := newNet(t, newGroup(t)).start("n1")
+	_, frames := unreadNode(n, true)
+	from := connect(t, n)
+	for i := range 2 {
+		from.send("a", "x")
+		if len(frames) != i+1 {
+			t.Errorf("%d frames after %d messages", len(frames), i+1)
+		}
+	}
+}
+
+func TestRequestedPauseSlowsSmallMessages(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNet(t, newGroup(t)).start("n1")
+		s, _ := unreadNode(n, false)
+		s.behind.Store(&remotePressure{pause: maxPause, until: math.MaxInt64})
+		began := time.Now()
+		connect(t, n).sendInTurn([]string{"a", "b"}, numbers(paceBytes/1000, "%01000d")...)
+		if took := time.Since(began); took != maxPause {
+			t.Errorf("the publisher paused for %v, want %v", took, maxPause)
+		}
+	})
+}
+
+func TestPublisherWaitsForTheSpoolOfAnotherNodesParcels(t *testing.T) {
+	const memory, sent = 1 << 20, 40_000
+	budget := delivery.NewBudget(delivery.BudgetConfig{Memory: memory, SpoolDir: t.TempDir(), SpoolBytes: 1 << 30, Stall: time.Minute})
+	if err := budget.Open(); err != nil {
+		t.Fatal(err)
+	}
+	defer budget.Close()
+	g := newGroup(t)
+	n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g, Opener: noIceOpener{}, Budget: budget})})
+	s, _ := unreadNode(n, false)
+	defer s.outlet.queue.close()
+	from, payloads := connect(t, n), numbers(100, "%0500d")
+	for range sent / len(payloads) {
+		from.sendInTurn([]string{"a", "b"}, payloads...)
+		if used, _ := budget.Memory(); used > 2*memory {
+			t.Fatalf("the queue holds %d bytes", used)
+		}
+	}
+	if queued := s.outlet.queue.unsent(); queued != sent {
+		t.Errorf("%d of %d messages are queued", queued, sent)
+	}
+}
+
+func TestStoppedQueueTakesNoMessageOfAnySize(t *testing.T) {
+	n := newNet(t, newGroup(t)).start("n1")
+	to := connect(t, n, "*")
+	to.queue.stop()
+	connect(t, n).sendInTurn([]string{"a", "b"}, "small", strings.Repeat("x", maxParceled))
+	if queued := to.queue.len(); queued != 0 {
+		t.Errorf("%d messages are queued", queued)
+	}
+}
