@@ -52,6 +52,8 @@ type Owner struct {
 	Changed func()
 	// Dropped, if set, is called under the lock with the tag of each waiting event that is dropped from memory.
 	Dropped func(tag uint64)
+	// DroppedEntry is like Dropped, but is called once for a bundle, and also gets the event or bundle.
+	DroppedEntry func(ev *Event, tag uint64)
 
 	group string // the name of a durable queue group, whose Kind is "subscriber"
 }

@@ -82,7 +82,9 @@ func (q *Queue) attach(log *backlog.Log) {
 }
 
 // itemize makes the cursor list dropped events while the owner or a trace wants to know them.
-func (q *Queue) itemize() { q.cursor.Itemize(q.owner.Dropped != nil || q.followed != nil) }
+func (q *Queue) itemize() {
+	q.cursor.Itemize(q.owner.Dropped != nil || q.owner.DroppedEntry != nil || q.followed != nil)
+}
 
 // read returns the cursor's state, after passing on the events that were dropped for lack of space.
 func (q *Queue) read() backlog.State { return q.readAfter(QueueFull) }
@@ -98,6 +100,9 @@ func (q *Queue) readAfter(reason Reason) backlog.State {
 		q.markDropped((*Event)(e.Event), reason)
 		for n := e.Event.Count(); n > 0 && q.owner.Dropped != nil; n-- {
 			q.owner.Dropped(e.Tag)
+		}
+		if q.owner.DroppedEntry != nil {
+			q.owner.DroppedEntry((*Event)(e.Event), e.Tag)
 		}
 	}
 	return s

@@ -100,7 +100,7 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Ev
 	if tag := uint64(s.slot)<<topicBits | uint64(r.topic&topicMask); bundle != nil {
 		queued = q.offer(item{r.topic, bundle}, tag, now)
 	} else {
-		queued, full = q.offerInParcel(r.topic, tag, &envelope{subject: r.subject}, msgs[:took], now)
+		queued, full = q.offerInParcel(r, tag, &envelope{subject: r.subject}, msgs[:took], now)
 	}
 	r.pacer.note(queued)
 	due, exhausted := c.due, s.received == s.limit
@@ -179,6 +179,7 @@ func (c *Client) Passed(mark uint64) bool {
 func (c *Client) Flush() {
 	c.Commit()
 	c.notifyOthers()
+	c.router.sealParcels()
 }
 
 func (c *Client) notifyOthers() {

@@ -269,7 +269,11 @@ var errNothingToRepeat = errors.New("repeat frame without a preceding event")
 func (n *Native) readEvents(in *inlet, s Stream) error {
 	var last *delivery.Event
 	r := router{native: n, burst: new(delivery.Burst), wait: true, inlet: in}
-	defer r.burst.Flush()
+	flush := func() {
+		r.burst.Flush()
+		r.sealParcels()
+	}
+	defer flush()
 	for {
 		b, err := s.ReadFrame()
 		if err != nil {
@@ -291,7 +295,7 @@ func (n *Native) readEvents(in *inlet, s Stream) error {
 				return err
 			}
 			if f.kind == frameLastBundle {
-				r.burst.Flush()
+				flush()
 			}
 			continue
 		case frameEvent:

@@ -85,3 +85,43 @@ func contentsOf(entry *delivery.Event, tag uint64) iter.Seq[content] {
 		}
 	}
 }
+
+// mayParcel reports whether a bundle for s alone may join a parcel. Only the readers of clients and inlets call sealParcels.
+// Queue limits need small entries, and a bundle that may have to be held (see [Client.hold]) must stay apart.
+func (r *router) mayParcel(s *subscription, size int) bool {
+	if size > maxParceled || r.native.bundles.Load().urgent {
+		return false
+	}
+	if r.from == nil {
+		return r.inlet != nil
+	}
+	return s.outlet == nil || r.from.subscribed == 0
+}
+
+// giveInParcel is like give, for the messages that mayParcel has admitted.
+func (r *router) giveInParcel(s *subscription, e *envelope, msgs []Msg, now int64) int {
+	if s.client != nil {
+		return r.give(s, msgs, nil, now)
+	}
+	queued, full := s.outlet.putInParcel(r, e, msgs, now)
+	r.pacer.note(s.pressure(queued, now))
+	r.reached = true
+	if full != nil {
+		r.release(full)
+	}
+	return len(msgs)
+}
+
+// sealParcels ends a read. The budget does not count an open parcel, so none may wait for a slow reader.
+func (r *router) sealParcels() {
+	for _, q := range r.unsealed {
+		q.mu.Lock()
+		entry := q.seal()
+		q.mu.Unlock()
+		if entry != nil {
+			r.release(entry)
+		}
+	}
+	clear(r.unsealed)
+	r.unsealed = r.unsealed[:0]
+}

@@ -15,17 +15,23 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/topics/subject"
 	"floe/transport/delivery"
 )
 
-// sendInTurn publishes the payloads in one read, on the subjects in turn.
-func (c *testClient) sendInTurn(subjects []string, payloads ...string) {
+// commitInTurn publishes the payloads on the subjects in turn, and does not end the read.
+func (c *testClient) commitInTurn(subjects []string, payloads ...string) {
 	for i, p := range payloads {
 		c.Publish([]byte(subjects[i%len(subjects)]), &Msg{Data: []byte(p)})
 	}
+	c.Commit()
+}
+
+func (c *testClient) sendInTurn(subjects []string, payloads ...string) {
+	c.commitInTurn(subjects, payloads...)
 	c.Flush()
 }
 
@@ -80,7 +86,7 @@ func TestMessagesInAnOpenParcelCountAsQueued(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := newNet(t, newGroup(t)).start("n1")
 			to := connect(t, n, "*")
-			connect(t, n).sendInTurn([]string{"a", "b"}, "1", "2", "3")
+			connect(t, n).commitInTurn([]string{"a", "b"}, "1", "2", "3")
 			if got := queued(to); got != 3 {
 				t.Errorf("%d messages are counted, want 3", got)
 			}
@@ -92,7 +98,7 @@ func TestParcelIsAsOldAsItsFirstMessage(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := newNet(t, newGroup(t)).start("n1")
 		from, to := connect(t, n), connect(t, n, "*")
-		from.send("a", "1")
+		from.commitInTurn([]string{"a"}, "1")
 		time.Sleep(time.Minute)
 		from.send("b", "2")
 		if got := to.Usage().Oldest; got != time.Minute {
@@ -104,7 +110,7 @@ func TestParcelIsAsOldAsItsFirstMessage(t *testing.T) {
 func TestTakeStopsAtAMarkBetweenSmallMessages(t *testing.T) {
 	n := newNet(t, newGroup(t)).start("n1")
 	from, to := connect(t, n), connect(t, n, "*")
-	from.sendInTurn([]string{"a", "b"}, "1", "2")
+	from.commitInTurn([]string{"a", "b"}, "1", "2")
 	mark := to.Mark()
 	from.sendInTurn([]string{"a", "b"}, "3", "4")
 	if taken := to.Take(nil, mark); len(taken) != 2 || !to.Passed(mark) {
@@ -135,7 +141,7 @@ func TestParcelIsSentAsTheFramesOfItsBundles(t *testing.T) {
 		s.put(item{topic, e.bundle(msgs)}, 0, b)
 	})
 	got := framesOf(func(s *sender, topic topics.ID, e envelope, msgs []Msg, b *delivery.Burst) {
-		s.putInParcel(topic, &e, msgs, 0, b)
+		s.putInParcel(&router{topic: topic, burst: b}, &e, msgs, 0)
 	})
 	if d := cmp.Diff(want, got); d != "" || len(got) != 3 || got[1][0] != frameBundle || got[2][0] != frameLastBundle {
 		t.Errorf("frames %q: %s", got, d)
@@ -159,7 +165,7 @@ func TestBacklogOfParcelsStaysWithinTheBudget(t *testing.T) {
 			}
 			defer budget.Close()
 			subjects := []string{"a", "b", "c"}
-			g := newGroup(t, subjects...)
+			g := newGroup(t, "a", "b", "c", "d")
 			n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g, Opener: noIceOpener{}, Budget: budget})})
 			from, to := connect(t, n), connect(t, n, "*")
 			var want []string
@@ -172,10 +178,16 @@ func TestBacklogOfParcelsStaysWithinTheBudget(t *testing.T) {
 					t.Fatalf("the queue holds %d bytes", used)
 				}
 			}
+			from.sendInTurn([]string{"d"}, "newest")
+			want = append(want, "0 d newest")
+			if counts := n.ByTopic()[g.View().Graph.ID("d")]; counts.Queued != 1 || counts.Lost() != 0 {
+				t.Errorf("the topic that lost nothing has %+v", counts)
+			}
 			var got []string
-			for len(got) == 0 || got[len(got)-1] != want[sent-1] {
+			for len(got) == 0 || got[len(got)-1] != want[sent] {
 				got = append(got, to.receive(1)...)
 			}
+			got, want = got[:len(got)-1], want[:sent]
 			if complete := len(got) == sent; complete != (spool > 0) || !slices.Equal(got, want[sent-len(got):]) {
 				t.Errorf("%d of %d messages arrived, or not the newest in order", len(got), sent)
 			}
@@ -186,6 +198,33 @@ func TestBacklogOfParcelsStaysWithinTheBudget(t *testing.T) {
 					t.Errorf("topic %s: %+v after %d messages have arrived", name, counts, arrived)
 				}
 			}
+		})
+	}
+}
+
+func TestBudgetCountsSmallMessagesAtTheEndOfTheirRead(t *testing.T) {
+	for name, publish := range map[string]func(t *testing.T, here, there *Native){
+		"client":       func(t *testing.T, here, _ *Native) { connect(t, here).sendInTurn([]string{"a", "b"}, "1", "2") },
+		"another node": func(t *testing.T, _, there *Native) { connect(t, there).sendInTurn([]string{"a", "b"}, "1", "2") },
+		"event": func(t *testing.T, here, _ *Native) {
+			if err := here.PublishSubject(t.Context(), "a", Message{}); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				g := newGroup(t)
+				g.do(t, fsm.RaiseVersion{Version: fsm.Version4})
+				net := newNet(t, g)
+				here, there := net.start("n1"), net.start("n2")
+				connect(t, here, "*")
+				publish(t, here, there)
+				virtual.Wait()
+				if used, _ := here.budget.Memory(); used == 0 {
+					t.Error("the budget counts nothing")
+				}
+			})
 		})
 	}
 }

@@ -59,7 +59,7 @@ type queue struct {
 	tooSlow  bool // this node disconnects the reader for not reading
 	// byTopic holds a subscriber's counters by the low topicBits of the id. It is nil in a queue for another node.
 	byTopic map[topics.ID]*tally
-	// untallied counts drops of parcels and from the spool, whose topics are not known.
+	// untallied counts drops from the spool, whose topics are not known.
 	untallied uint64
 }
 
@@ -80,12 +80,7 @@ func (n *Native) newQueue(owner delivery.Owner, missed *atomic.Uint64) *queue {
 			changed()
 		}
 	}
-	owner.Dropped = func(tag uint64) {
-		if t := q.byTopic[topics.ID(tag&topicMask)]; t != nil && tag != parcelTag {
-			t.dropped++
-			q.untallied-- // cancels the increment that countDrops will make
-		}
-	}
+	owner.DroppedEntry = q.tallyDropped
 	if owner.Kind == "stream" {
 		owner.Client = q.client
 		q.totalRemoved = &n.counts.removed
@@ -113,14 +108,15 @@ func (q *queue) offer(i item, tag uint64, now int64) pressure {
 	return q.meter.measure(q.position, q.events.Bytes(), now)
 }
 
-// offerInParcel is like offer for a bundle of msgs that no other queue gets. If that fills the parcel, it returns the
+// offerInParcel is like offer for a bundle of r's messages that no other queue gets. If that fills the parcel, it returns the
 // parcel's entry, which the caller must pass to [router.release]. q.mu must be held.
-func (q *queue) offerInParcel(topic topics.ID, tag uint64, e *envelope, msgs []Msg, now int64) (_ pressure, full *delivery.Event) {
-	if admitted := q.admit(topic, tag, len(msgs)); !admitted {
+func (q *queue) offerInParcel(r *router, tag uint64, e *envelope, msgs []Msg, now int64) (_ pressure, full *delivery.Event) {
+	if admitted := q.admit(r.topic, tag, len(msgs)); !admitted {
 		return pressure{stalled: true}, nil
 	}
 	if q.open == nil {
 		q.open = newParcel(now)
+		r.unsealed = append(r.unsealed, q)
 	}
 	q.open.add(tag, e, msgs)
 	if q.open.isFull() {
@@ -146,8 +142,12 @@ func (q *queue) admit(topic topics.ID, tag uint64, events int) bool {
 	return true
 }
 
-// seal moves the open parcel to q.events, and returns its entry, which the caller must release. q.mu must be held.
+// seal moves the open parcel to q.events, and returns its entry, which the caller must release. It returns nil if no
+// parcel is open. q.mu must be held.
 func (q *queue) seal() *delivery.Event {
+	if q.open == nil {
+		return nil
+	}
 	since := q.open.since
 	entry, tag := q.open.seal()
 	q.open = nil
@@ -159,8 +159,8 @@ func (q *queue) seal() *delivery.Event {
 // sealed returns q.events, after moving the open parcel there. Whatever reads, counts or follows the queued events
 // must use it. q.mu must be held.
 func (q *queue) sealed() *delivery.Queue {
-	if q.open != nil {
-		q.seal().Release()
+	if entry := q.seal(); entry != nil {
+		entry.Release()
 	}
 	return q.events
 }
@@ -345,6 +345,15 @@ func (q *queue) tallyTaken(entry *delivery.Event, tag uint64) {
 	}
 }
 
+func (q *queue) tallyDropped(entry *delivery.Event, tag uint64) {
+	for c := range contentsOf(entry, tag) {
+		if t := q.byTopic[topics.ID(c.tag&topicMask)]; t != nil {
+			t.dropped += uint64(c.count)
+			q.untallied -= uint64(c.count) // cancels the increment that countDrops will make
+		}
+	}
+}
+
 // wait is like take, but blocks until the batch is not empty. It returns io.EOF once the queue is exhausted.
 func (q *queue) wait(ctx context.Context, limit int) (batch, error) {
 	for {
@@ -375,8 +384,8 @@ func (q *queue) unsent() int {
 	return q.sealed().Waiting() + q.taken
 }
 
-// addTo adds the queue's per-topic counters to all. The topics of some dropped events are unknown (see untallied), so
-// until the queue is empty those drops are estimated in proportion to each topic's backlog.
+// addTo adds the queue's per-topic counters to all. The topics of events dropped from the spool are unknown, so until
+// the queue is empty those drops are estimated in proportion to each topic's backlog.
 func (q *queue) addTo(all map[topics.ID]delivery.Counts) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

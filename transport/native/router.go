@@ -41,6 +41,8 @@ type router struct {
 	matches []*subscription
 	nodes   []servedNode      // outlets that already have the current bundle
 	groups  map[*queue]string // used by overlap
+	// unsealed lists the queues in which the router has opened a parcel since sealParcels.
+	unsealed []*queue
 }
 
 type servedNode struct {
@@ -278,26 +280,6 @@ func (r *router) giveOwn(s *subscription, msgs []Msg, now int64) int {
 	took := r.give(s, msgs, bundle, now)
 	r.release(bundle)
 	return took
-}
-
-// mayParcel reports whether a bundle for s alone may join a parcel. Queue limits need small entries, and a bundle that may
-// have to be held (see [Client.hold]) must stay apart.
-func (r *router) mayParcel(s *subscription, size int) bool {
-	mayBeHeld := s.outlet != nil && r.from != nil && r.from.subscribed != 0
-	return size <= maxParceled && !mayBeHeld && !r.native.bundles.Load().urgent
-}
-
-func (r *router) giveInParcel(s *subscription, e *envelope, msgs []Msg, now int64) int {
-	if s.client != nil {
-		return r.give(s, msgs, nil, now)
-	}
-	queued, full := s.outlet.putInParcel(r.topic, e, msgs, now, r.burst)
-	r.pacer.note(s.pressure(queued, now))
-	r.reached = true
-	if full != nil {
-		r.release(full)
-	}
-	return len(msgs)
 }
 
 // offerGroups delivers msgs to queue groups. The publisher's node chooses among the members on all nodes.

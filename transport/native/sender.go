@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"floe/topics"
 	"floe/transport/delivery"
 )
 
@@ -40,11 +39,11 @@ func (s *sender) put(i item, now int64, b *delivery.Burst) pressure {
 }
 
 // putInParcel is like put; see [queue.offerInParcel].
-func (s *sender) putInParcel(topic topics.ID, e *envelope, msgs []Msg, now int64, b *delivery.Burst) (pressure, *delivery.Event) {
+func (s *sender) putInParcel(r *router, e *envelope, msgs []Msg, now int64) (pressure, *delivery.Event) {
 	s.queue.mu.Lock()
-	l, full := s.queue.offerInParcel(topic, uint64(topic), e, msgs, now)
+	l, full := s.queue.offerInParcel(r, uint64(r.topic), e, msgs, now)
 	s.queue.mu.Unlock()
-	s.schedule(len(msgs), b)
+	s.schedule(len(msgs), r.burst)
 	return l, full
 }
 
