@@ -126,11 +126,21 @@ func (x *Index[T]) Match(dst []T, subject []byte) []T {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	dst = x.literals[string(subject)].appendAll(dst)
-	if len(x.edges) == 0 || len(subject) == 0 ||
-		subject[0] == '.' || subject[len(subject)-1] == '.' || bytes.Contains(subject, []byte("..")) {
+	if len(x.edges) == 0 || hasEmptyToken(subject) {
 		return dst
 	}
 	return x.match(dst, &x.root, subject)
+}
+
+func hasEmptyToken(subject []byte) bool {
+	previous := byte('.')
+	for _, c := range subject {
+		if c == '.' && previous == '.' {
+			return true
+		}
+		previous = c
+	}
+	return previous == '.'
 }
 
 func (x *Index[T]) match(dst []T, n *node[T], subject []byte) []T {

@@ -104,6 +104,15 @@ func TestParcelIsAsOldAsItsFirstMessage(t *testing.T) {
 		if got := to.Usage().Oldest; got != time.Minute {
 			t.Errorf("the backlog's age is %v, want a minute", got)
 		}
+		to.expect("0 a 1", "0 b 2")
+		from.commitInTurn([]string{"a"}, "3")
+		to.expect("0 a 3")
+		from.Flush()
+		time.Sleep(time.Minute)
+		from.send("a", "4")
+		if got := to.Usage().Oldest; got != 0 {
+			t.Errorf("the age of a new read's message is %v", got)
+		}
 	})
 }
 

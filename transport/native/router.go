@@ -43,6 +43,8 @@ type router struct {
 	groups  map[*queue]string // used by overlap
 	// unsealed lists the queues in which the router has opened a parcel since sealParcels.
 	unsealed []*queue
+	// offeredAt is the time of the latest offer, or 0 if the router may have waited for the spool since; see now.
+	offeredAt int64
 }
 
 type servedNode struct {
@@ -202,7 +204,7 @@ func (r *router) overlap() bool {
 // offer delivers msgs to each matching subscription without a queue group, and to one member of each group.
 func (r *router) offer(msgs []Msg) {
 	var shared *delivery.Event
-	now, members := r.native.budget.Now(), r.matches[:0]
+	now, members := r.now(), r.matches[:0]
 	for _, s := range r.matches {
 		switch {
 		case s.group != "":
@@ -230,6 +232,14 @@ func (r *router) offer(msgs []Msg) {
 	}
 }
 
+// now returns the time for an offer. While the messages of a read only fill parcels, they share one reading of the clock.
+func (r *router) now() int64 {
+	if r.offeredAt == 0 || len(r.unsealed) == 0 {
+		r.offeredAt = r.native.budget.Now()
+	}
+	return r.offeredAt
+}
+
 // noteServed reports whether the node of s already has the current bundle, and records the pressure of s if so.
 func (r *router) noteServed(s *subscription, now int64) bool {
 	for _, served := range r.nodes {
@@ -242,6 +252,7 @@ func (r *router) noteServed(s *subscription, now int64) bool {
 }
 
 func (r *router) release(bundle *delivery.Event) {
+	r.offeredAt = 0
 	if r.wait {
 		r.native.budget.Pace(bundle, r.burst)
 	} else {

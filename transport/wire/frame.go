@@ -47,6 +47,7 @@ type frameReader struct {
 	max   int           // maximum frame size in bytes
 	idle  time.Duration // read timeout between frames, or 0 for none
 	stall time.Duration // read timeout within a frame
+	head  [frameHeader]byte
 	buf   []byte
 }
 
@@ -73,11 +74,10 @@ func (f *frameReader) next(buf []byte) ([]byte, error) {
 		return nil, err
 	}
 	f.src.readLimit = f.stall
-	var head [frameHeader]byte
-	if _, err := io.ReadFull(f.br, head[:]); err != nil {
+	if _, err := io.ReadFull(f.br, f.head[:]); err != nil {
 		return nil, midFrameError(err)
 	}
-	n := binary.BigEndian.Uint32(head[:])
+	n := binary.BigEndian.Uint32(f.head[:])
 	if n == 0 || uint64(n) > uint64(f.max) {
 		return nil, fmt.Errorf("%w: length %d is not within 1 and %d", errBadFrame, n, f.max)
 	}
