@@ -19,6 +19,25 @@ func (d *drill) installRelease(version string) string {
 	return version + "/floe"
 }
 
+// restartAfterImportRace acts as the supervisor of v0.6.0. A replica of that release exits if it asks for the others'
+// databases just after one of them has imported its own.
+func (d *drill) restartAfterImportRace() {
+	for _, n := range d.background {
+		if n.stopped || !strings.HasPrefix(n.line, "v0.6.0/") {
+			continue
+		}
+		select {
+		case <-n.done:
+		default:
+			continue
+		}
+		if strings.Contains(read(d.t, n.outputPath), "import IceStorm's database: node ") {
+			n.stopped = true
+			d.start(&backgroundCommand{line: n.line, data: n.data})
+		}
+	}
+}
+
 func drillDowngradeIceBox(d *drill) { d.downgradeIceBox([]string{"db/floe"}) }
 
 func drillDowngradeReplicas(d *drill) {

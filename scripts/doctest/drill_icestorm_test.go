@@ -217,7 +217,14 @@ func (d *drill) restartReplicas(program string, ids ...int) {
 		d.start(&backgroundCommand{line: program + " --Ice.Config=" + name + ".config", data: name})
 	}
 	for _, id := range ids {
-		d.retry(d.iceAdmin(replicaHosts[id], "topics"))
+		line := d.iceAdmin(replicaHosts[id], "topics")
+		d.report(d.await(func() findings {
+			d.restartAfterImportRace()
+			if output, err := d.try(line); err != nil {
+				return findings{line: output}
+			}
+			return nil
+		}))
 	}
 }
 
