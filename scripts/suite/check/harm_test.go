@@ -1,6 +1,7 @@
 package check_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -51,6 +52,8 @@ func TestStatusCheckMustFailWithAProblem(t *testing.T) {
 
 func TestStatusCheckMustPassOnceAllIsWell(t *testing.T) {
 	const down, dropped = "node n2 is down", "3 queued events were dropped"
+	const stream = "the NATS and HTTP subscribers of node n2 %s events that were published on node n1 while the " +
+		"connection between the two was broken"
 	var well check.Verdict
 	for name, c := range map[string]struct {
 		run  check.StatusRun
@@ -59,6 +62,8 @@ func TestStatusCheckMustPassOnceAllIsWell(t *testing.T) {
 		"quiet":             {statusRun(well), check.Kept},
 		"problem":           {statusRun(well, down), check.Broken},
 		"within its period": {statusRun(well, dropped), check.NotTested},
+		"broken stream":     {statusRun(well, fmt.Sprintf(stream, "may have missed")), check.NotTested},
+		"older wording":     {statusRun(well, fmt.Sprintf(stream, "missed any")), check.NotTested},
 		"beside such a one": {statusRun(well, dropped, down), check.Broken},
 		"after its period":  {statusRun(well, "3 publishes were refused"), check.Broken},
 		"after a violation": {statusRun(check.Verdict{Result: check.Broken}, down), check.NotTested},

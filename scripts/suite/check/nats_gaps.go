@@ -9,9 +9,15 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// brokenStreamText is part of the problem about the events that a broken stream between two nodes has lost. Releases up to
-// v0.10.0 word it differently.
-const brokenStreamText = `of node %s (may have missed|missed any) events that were published on node %s `
+// brokenStreamText is part of the problem about the events that a broken stream between two nodes has lost.
+const brokenStreamText = "events that were published on node"
+
+// brokenStreamReport matches that problem for the nodes of a subscriber and a publisher. Releases up to v0.10.0 say
+// "missed any".
+func brokenStreamReport(subscriberNode, publisherNode string) *regexp.Regexp {
+	return regexp.MustCompile(fmt.Sprintf("of node %s (may have missed|missed any) %s %s ",
+		regexp.QuoteMeta(subscriberNode), brokenStreamText, regexp.QuoteMeta(publisherNode)))
+}
 
 // NATSGapsReported checks that floe status reported each gap: messages that a subscriber missed between two others of
 // the same publisher. Both clients stayed connected throughout a gap, so no restart explains it.
@@ -60,7 +66,7 @@ func NATSGapsReported(run NATSRun, notes []history.Event) Verdict {
 // that ended the gap. The report ends with the subscriber's node.
 func (run NATSRun) isGapReported(missed, next NATSRecord, notes []history.Event) bool {
 	endsReport := func(f Fault) bool { return f.mayExit() && f.affects(next.Node) && f.End > next.End }
-	report := regexp.MustCompile(fmt.Sprintf(brokenStreamText, regexp.QuoteMeta(next.Node), regexp.QuoteMeta(missed.Node)))
+	report := brokenStreamReport(next.Node, missed.Node)
 	return slices.ContainsFunc(run.Faults, endsReport) || slices.ContainsFunc(notes, func(e history.Event) bool {
 		if e.Func != StatusNote || e.Time < missed.Start {
 			return false
