@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -379,25 +380,77 @@ func TestRequestedPauseSlowsSmallMessages(t *testing.T) {
 
 func TestPublisherWaitsForTheSpoolOfAnotherNodesParcels(t *testing.T) {
 	const memory, sent = 1 << 20, 40_000
-	budget := delivery.NewBudget(delivery.BudgetConfig{Memory: memory, SpoolDir: t.TempDir(), SpoolBytes: 1 << 30, Stall: time.Minute})
-	if err := budget.Open(); err != nil {
-		t.Fatal(err)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // or the spool might keep up with a publisher that does not wait
+	for name, perRead := range map[string]int{"no parcel is full": 10, "some are": 100, "a single read": sent} {
+		t.Run(name, func(t *testing.T) {
+			budget := delivery.NewBudget(delivery.BudgetConfig{Memory: memory, SpoolDir: t.TempDir(), SpoolBytes: 1 << 30, Stall: time.Minute})
+			if err := budget.Open(); err != nil {
+				t.Fatal(err)
+			}
+			defer budget.Close()
+			g := newGroup(t)
+			n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g, Opener: noIceOpener{}, Budget: budget})})
+			s, _ := unreadNode(n, false)
+			defer s.outlet.queue.close()
+			from, payloads := connect(t, n), numbers(10, "%0500d")
+			for published := 10; published <= sent; published += 10 {
+				from.commitInTurn([]string{"a", "b"}, payloads...)
+				if published%perRead == 0 {
+					from.Flush()
+				}
+				if used, _ := budget.Memory(); used > 2*memory {
+					t.Fatalf("the queue holds %d bytes", used)
+				}
+			}
+			if queued := s.outlet.queue.unsent(); queued != sent {
+				t.Errorf("%d of %d messages are queued", queued, sent)
+			}
+		})
 	}
-	defer budget.Close()
-	g := newGroup(t)
-	n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g, Opener: noIceOpener{}, Budget: budget})})
+}
+
+func TestSmallMessagesForAnotherNodeShareAnEntry(t *testing.T) {
+	n := newNet(t, newGroup(t)).start("n1")
 	s, _ := unreadNode(n, false)
-	defer s.outlet.queue.close()
-	from, payloads := connect(t, n), numbers(100, "%0500d")
-	for range sent / len(payloads) {
-		from.sendInTurn([]string{"a", "b"}, payloads...)
-		if used, _ := budget.Memory(); used > 2*memory {
-			t.Fatalf("the queue holds %d bytes", used)
+	connect(t, n).sendInTurn([]string{"a", "b"}, "1", "2", "3")
+	s.outlet.take()
+	if entries := s.outlet.held.items; len(entries) != 1 || entries[0].event.Count() != 3 {
+		t.Errorf("3 messages take %d entries, want 1", len(entries))
+	}
+}
+
+func TestStreamThatFailsWithinAReadLeavesItsMessagesInOneCountedEntry(t *testing.T) {
+	n := newNet(t, newGroup(t)).start("n1")
+	to := connect(t, n, "*")
+	far, near := newStreams()
+	for _, name := range []string{"a", "b"} {
+		bundle := envelope{subject: []byte(name), hops: 1}.bundle([]Msg{{Data: []byte("x")}})
+		far.out <- append(frameHead(frameBundle, 0), bundle.Tail...)
+	}
+	far.out <- frameHead(frameRepeat, 1)
+	if err := n.readEvents(&inlet{}, near); !errors.Is(err, errNothingToRepeat) {
+		t.Fatalf("err = %v, want errNothingToRepeat", err)
+	}
+	if used, _ := n.budget.Memory(); used == 0 {
+		t.Error("the budget counts nothing")
+	}
+	if d := cmp.Diff([]int{2}, to.takeEntries()); d != "" {
+		t.Error(d)
+	}
+}
+
+func TestClockIsReadAgainAfterAFullParcel(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNet(t, newGroup(t)).start("n1")
+		from, to := connect(t, n), connect(t, n, "*")
+		from.commitInTurn([]string{"a", "b"}, numbers(parcelBytes/2000+1, "%02000d")...)
+		to.takeEntries()
+		time.Sleep(time.Minute) // as if the publisher had waited for the spool
+		from.send("a", "x")
+		if got := to.Usage().Oldest; got != 0 {
+			t.Errorf("the age of a message after the wait is %v", got)
 		}
-	}
-	if queued := s.outlet.queue.unsent(); queued != sent {
-		t.Errorf("%d of %d messages are queued", queued, sent)
-	}
+	})
 }
 
 func TestStoppedQueueTakesNoMessageOfAnySize(t *testing.T) {

@@ -467,3 +467,18 @@ func TestCheckOfAFileLeavesANodeThatIsLoading(t *testing.T) {
 		})
 	}
 }
+
+func TestFileIsNotSentToANodeThatFailsItsHealthCheck(t *testing.T) {
+	memnet.Run(t, "not ready", func(t *testing.T) {
+		unready, ready := http.NewServeMux(), http.NewServeMux()
+		unready.Handle("GET /v1/members", failure(api.NotReady, "loading"))
+		unready.HandleFunc("POST /v1/routes/check", func(http.ResponseWriter, *http.Request) { t.Error("the file was sent") })
+		ready.Handle("GET /v1/members", respond(http.StatusOK, struct{}{}))
+		ready.Handle("POST /v1/routes/check", respond(http.StatusOK, api.Checked{OK: true}))
+		c := newClient(t, time.Minute, serve(t, unready.ServeHTTP), serve(t, ready.ServeHTTP))
+		checked, err := c.CheckRoutes(t.Context(), "newrt|start\nnewrt|end\n")
+		if err != nil || !checked.OK {
+			t.Errorf("got %+v, %v", checked, err)
+		}
+	})
+}
