@@ -176,6 +176,69 @@ func TestHungWorkerGetsNoRepeatAndOneEventPerTimeout(t *testing.T) {
 	})
 }
 
+// refusesBadAtFirst calls Nak so many times for each event whose payload starts with "bad". It must serve one worker.
+func refusesBadAtFirst(times int) handler {
+	refused := map[string]int{}
+	return func(_ context.Context, payload string, _ func()) string {
+		if !strings.HasPrefix(payload, "bad") || refused[payload] == times {
+			return "+ACK"
+		}
+		refused[payload]++
+		return "-NAK"
+	}
+}
+
+// besideAHungWorker starts a worker that holds one event, and one that calls Nak so many times for each bad event.
+func (c *groupCluster) besideAHungWorker(hungAt, naks int) {
+	c.work(hungAt, "orders", frozen)
+	c.publish(0, "held", 1)
+	time.Sleep(time.Second)
+	c.work(0, "orders", refusesBadAtFirst(naks))
+}
+
+func TestOneNakSendsNoRepeatToAWorkerThatIsStuck(t *testing.T) {
+	for _, prefetch := range []int{0, 1} {
+		onEitherNode(t, time.Minute, func(t *testing.T, c *groupCluster, at int) {
+			c.setPrefetch(prefetch)
+			c.besideAHungWorker(at, 1)
+			published := c.trickle("e", 40, time.Second, 10)
+			if late := c.countLate(published, time.Second); late > 0 {
+				t.Errorf("%d good events have waited with a prefetch of %d", late, prefetch)
+			}
+			c.wantCounts(40, 0)
+		})
+	}
+}
+
+func TestHungWorkerHasNoEventSetAsideThatRecoversSoon(t *testing.T) {
+	for _, prefetch := range []int{0, 1} {
+		for _, naks := range []int{2, 3} {
+			t.Run(fmt.Sprintf("prefetch %d, %d Naks", prefetch, naks), func(t *testing.T) {
+				onEitherNode(t, time.Minute, func(t *testing.T, c *groupCluster, at int) {
+					c.setPrefetch(prefetch)
+					c.besideAHungWorker(at, naks)
+					c.trickle("e", 140, 200*time.Millisecond, 10)
+					time.Sleep(5 * time.Minute)
+					c.wantCounts(141, 0)
+				})
+			})
+		}
+	}
+}
+
+func TestRepeatLeavesARefusingWorkerForABusyOne(t *testing.T) {
+	onEitherNode(t, time.Second, func(t *testing.T, c *groupCluster, at int) {
+		c.work(0, "orders", acksAfter(10*time.Second))
+		c.publish(0, "long", 2)
+		time.Sleep(time.Second)
+		c.work(at, "orders", answers("-NAK"))
+		time.Sleep(time.Second)
+		c.publish(0, "e", 1)
+		time.Sleep(30 * time.Second)
+		c.want(3, 0, 2)
+	})
+}
+
 func TestEventsThatTimeOutTogetherAreRepeatedNewestFirst(t *testing.T) {
 	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
 		blocksOnBad := func(ctx context.Context, payload string, progress func()) string {

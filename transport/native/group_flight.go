@@ -272,7 +272,7 @@ func (f *flight) tick() {
 	now := f.now()
 	late := f.removeLate(now)
 	for _, a := range slices.Backward(late) { // the oldest may have blocked the others, and would do so again
-		a.load.noteFailure(now)
+		a.load.noteTimeout(now)
 		f.repeatLater(a, ending{kind: timedOut}, now)
 	}
 	for _, a := range f.attempts {

@@ -72,8 +72,17 @@ type repeat struct {
 	failures                  int
 	cause                     error // of the last failure
 	firstFailure, lastFailure int64
-	// These are the values of repeats.balance after its first failure, and at the start of its last attempt.
-	firstBalance, lastBalance int64
+	counted                   countedFailures
+	lastBalance               int64 // repeats.balance at the start of its last attempt
+}
+
+// countedFailures describes the failures of an event that count for --retry: those from its first timeout on, or all until
+// then. That timeout may be the fault of a hung worker, and must not use up the event's time.
+type countedFailures struct {
+	count       int
+	fromTimeout bool
+	since       int64
+	balance     int64 // repeats.balance after the first of them
 }
 
 // ending is how an attempt ended, if not with an acknowledgement.
@@ -179,9 +188,12 @@ func (p *repeat) nextBackoff() time.Duration {
 func (all *repeats) countFailure(p *repeat, kind endingKind, now int64) {
 	if p.failures == 0 {
 		all.balance--
-		p.firstBalance = all.balance
 		p.firstFailure = now
 	}
+	if p.failures == 0 || kind == timedOut && !p.counted.fromTimeout {
+		p.counted = countedFailures{fromTimeout: kind == timedOut, since: now, balance: all.balance}
+	}
+	p.counted.count++
 	p.failures++
 	p.lastFailure = now
 	switch kind {
@@ -197,10 +209,10 @@ func (all *repeats) countFailure(p *repeat, kind endingKind, now int64) {
 // givesUp reports whether an event that has just failed is set aside. If so although most events fail, it does not do that
 // again for the time of retry.
 func (all *repeats) givesUp(p *repeat, kind endingKind, now int64, retry time.Duration) bool {
-	if retry == 0 || p.failures < minFailures || now-p.firstFailure < int64(retry) {
+	if retry == 0 || p.counted.count < minFailures || now-p.counted.since < int64(retry) {
 		return false
 	}
-	if p.lastBalance > p.firstBalance { // the workers were healthy when the attempt began
+	if p.lastBalance > p.counted.balance { // the workers were healthy when the attempt began
 		return true
 	}
 	if kind == timedOut || now < all.nextInDoubt {

@@ -158,6 +158,34 @@ func TestWhenAFailingEventIsSetAside(t *testing.T) {
 	}
 }
 
+func TestOnlyTheFirstTimeoutStartsTheCountForRetryAgain(t *testing.T) {
+	for name, test := range map[string]struct {
+		retry    time.Duration
+		attempts []endingKind // ten seconds apart; the last sets the event aside
+	}{
+		"three failures":      {time.Second, []endingKind{naked, naked, timedOut, naked, naked}},
+		"the time of --retry": {30 * time.Second, []endingKind{naked, timedOut, naked, naked, naked}},
+		"a second timeout":    {time.Second, []endingKind{naked, timedOut, timedOut, naked}},
+		"a timeout at first":  {time.Second, []endingKind{timedOut, naked, timedOut}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := repeatsRun{retry: test.retry}
+			r.first(test.attempts[0], 1)
+			for _, kind := range test.attempts[1:] {
+				r.wait(10 * time.Second)
+				r.ackOthers(1)
+				r.end(kind, r.wantSent(t, 1)...)
+			}
+			if got := r.report(r.now); got.Failures != len(test.attempts) || got.FirstFailure != time.Duration(r.now) {
+				t.Errorf("the report omits failures: %+v", got)
+			}
+			if r.nextRefused() == nil {
+				t.Error("the event is not set aside")
+			}
+		})
+	}
+}
+
 func TestOneEventIsSetAsidePerRetryWhileAllFail(t *testing.T) {
 	r := repeatsRun{retry: 15 * time.Second}
 	r.first(naked, 1, 2, 3, 4, 5)
@@ -347,7 +375,9 @@ func TestRankOfAWorker(t *testing.T) {
 		"an idle one is tried again":     {better: state{failures: 100, since: probeAfter}, worse: state{busy: 1}},
 		"but not too soon":               {better: state{busy: 1}, worse: state{failures: 100, since: probeAfter - 1}},
 		"and with one event":             {better: state{busy: 100}, worse: state{busy: 1, failures: 100, since: time.Hour}},
-		"a repeat avoids any failure":    {isRepeat: true, better: state{busy: 100_000}, worse: state{failures: 1, since: time.Hour}},
+		"a repeat goes to the less busy": {isRepeat: true, better: state{failures: 1}, worse: state{busy: 1}},
+		"or else avoids any failure":     {isRepeat: true, better: state{busy: 1}, worse: state{busy: 1, failures: 1, since: time.Hour}},
+		"it avoids two at any load":      {isRepeat: true, better: state{busy: 100_000, failures: 1}, worse: state{failures: 2, since: time.Hour}},
 		"a repeat counts up to four":     {isRepeat: true, better: state{busy: 9, failures: 3}, worse: state{failures: 4}},
 		"and then goes to the less busy": {isRepeat: true, better: state{failures: 100}, worse: state{busy: 1, failures: 4}},
 	} {

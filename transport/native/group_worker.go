@@ -65,7 +65,7 @@ func (c *Client) endLateJobs() {
 			return false
 		}
 		c.jobs.release(j)
-		j.worker.work.noteFailure(now)
+		j.worker.work.noteTimeout(now)
 		return true
 	})
 	if len(c.jobs.list) == 0 {

@@ -16,16 +16,21 @@ const (
 // safe for concurrent use.
 type workload struct {
 	busy     atomic.Int32 // unanswered events
-	failures atomic.Int32 // since its last acknowledgement
+	failures atomic.Int32 // since its last acknowledgement; see noteTimeout
 	failedAt atomic.Int64 // see Budget.Now
 }
 
 // maxFailures keeps the count of a long outage from overflowing.
 const maxFailures = 1 << 24
 
-func (w *workload) noteFailure(now int64) {
+func (w *workload) noteFailure(now int64) { w.addFailures(1, now) }
+
+// noteTimeout makes it look broken at once. Repeats would otherwise prefer a hung worker to one that has called Nak twice.
+func (w *workload) noteTimeout(now int64) { w.addFailures(brokenAfter, now) }
+
+func (w *workload) addFailures(n int32, now int64) {
 	if w.failures.Load() < maxFailures {
-		w.failures.Add(1)
+		w.failures.Add(n)
 	}
 	w.failedAt.Store(now)
 }
@@ -37,7 +42,10 @@ func (w *workload) noteAck() { w.failures.Store(0) }
 func (w *workload) rank(isRepeat bool, members, now int64) int64 {
 	const loadBits, fractionBits = 48, 16
 	busy, failures := int64(w.busy.Load()), int64(w.failures.Load())
-	if isRepeat {
+	switch {
+	case isRepeat && failures <= 1: // one may be the repeat's own, so it decides only between equal loads
+		return busy<<fractionBits/members + failures
+	case isRepeat:
 		return min(failures, brokenAfter)<<loadBits + busy<<fractionBits/members
 	}
 	load := busy
