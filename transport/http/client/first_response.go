@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -38,7 +39,8 @@ type attempt[T any] struct {
 func (f firstResponse[T]) await(ctx context.Context, from *rotation, r request) (*attempt[T], error) {
 	c := f.client
 	from.tried = time.Now()
-	deadline := from.tried.Add(c.config.Timeout)
+	from.served = false
+	deadline := cmp.Or(from.until, from.tried.Add(c.config.Timeout))
 	if callers, ok := ctx.Deadline(); ok && callers.Before(deadline) {
 		deadline = callers
 	}
@@ -75,6 +77,7 @@ func (f firstResponse[T]) await(ctx context.Context, from *rotation, r request) 
 		switch {
 		case a.err == nil:
 			from.next = a.index
+			from.served = true
 			return a, nil
 		case !canFailOver(a.err):
 			return nil, a.err

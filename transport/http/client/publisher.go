@@ -56,9 +56,9 @@ func (p *Publisher) Publish(ctx context.Context, payloads [][]byte) (int, error)
 
 // selectNode moves r to the first node that accepts an empty batch.
 func (c *Client) selectNode(ctx context.Context, r *rotation, empty request) error {
-	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
-	defer cancel()
-	ask := func(ctx context.Context, address string, empty request, _ time.Time) (struct{}, error) {
+	ask := func(ctx context.Context, address string, empty request, deadline time.Time) (struct{}, error) {
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
 		return struct{}{}, c.sendBatch(ctx, address, empty)
 	}
 	_, err := firstResponse[struct{}]{client: c, ask: ask}.await(ctx, r, empty)

@@ -14,8 +14,10 @@ const retryInterval = 100 * time.Millisecond
 
 // rotation is the place of a call, a stream or a publisher in the list of addresses.
 type rotation struct {
-	next  int       // index of the address to try first, modulo their number
-	tried time.Time // when the last pass over the addresses began
+	next   int       // index of the address to try first, modulo their number
+	tried  time.Time // when the last pass over the addresses began
+	served bool      // that pass has succeeded
+	until  time.Time // if not zero, a pass ends then rather than after the timeout
 }
 
 // newRotation returns a rotation at the address where calls start.
@@ -38,11 +40,17 @@ func (c *Client) skipIfSilent(address string, err error) {
 }
 
 // retry repeats a pass over the addresses after the failure err, which may be nil. It stops at a success or a final
-// error, or if no node has served for the client's timeout. That timeout starts now, no matter how long the failure
-// took: behind a load balancer, one silent node uses up a pass.
+// error, or if no node has served for the client's timeout. That timeout starts now, or when the failed pass had lasted
+// one address's part of it. Behind a load balancer, where one silent node uses up a pass, another pass thus follows.
 func (c *Client) retry(ctx context.Context, r *rotation, err error, pass func() error) error {
-	until := time.Now().Add(c.config.Timeout)
-	for canFailOver(err) && time.Now().Before(until) && pause(ctx, retryInterval-time.Since(r.tried)) {
+	timeout := c.config.Timeout
+	until := time.Now().Add(timeout)
+	if part := timeout / time.Duration(len(c.config.Addresses)); !r.served && time.Since(r.tried) > part {
+		until = r.tried.Add(part + timeout)
+		r.until = until
+		defer func() { r.until = time.Time{} }()
+	}
+	for canFailOver(err) && pause(ctx, retryInterval-time.Since(r.tried)) && time.Now().Before(until) {
 		err = pass()
 	}
 	return err

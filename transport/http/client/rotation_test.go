@@ -429,6 +429,61 @@ func TestPublishersRetryTimeStartsAtItsFirstFailure(t *testing.T) {
 	})
 }
 
+// freezable returns the address of a healthy node that leaves requests unanswered while frozen is set.
+func freezable(t *testing.T, frozen *atomic.Bool) string {
+	return serve(t, func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		if frozen.Load() {
+			<-r.Context().Done()
+			return
+		}
+		healthyNode(w, r)
+	})
+}
+
+func TestSilentNodesAreGivenUpAfterTheTimeoutAndOneAddressesPartOfIt(t *testing.T) {
+	prepare := map[string]func(*testing.T, *client.Client) func() error{
+		"watch": func(t *testing.T, c *client.Client) func() error {
+			watch := c.Watch(t.Context(), nil)
+			return func() error {
+				defer watch.Close()
+				_, err := watch.Next()
+				return err
+			}
+		},
+		"publisher": func(t *testing.T, c *client.Client) func() error {
+			p, err := c.NewPublisher(t.Context(), api.Publish{Topic: "A"})
+			mustSucceed(t, err)
+			return func() error {
+				_, err := p.Publish(t.Context(), [][]byte{{1}})
+				return err
+			}
+		},
+	}
+	for name, prepare := range prepare {
+		for nodes, want := range map[int]time.Duration{1: 12 * time.Second, 2: 9 * time.Second, 3: 8 * time.Second} {
+			memnet.Run(t, fmt.Sprint(name, " of ", nodes), func(t *testing.T) {
+				var frozen atomic.Bool
+				var addresses []string
+				for range nodes {
+					addresses = append(addresses, freezable(t, &frozen))
+				}
+				call := prepare(t, newClient(t, 6*time.Second, addresses...))
+				frozen.Store(true)
+				for range 2 {
+					began := time.Now()
+					wantKind(t, call(), api.Unreachable, "")
+					if took := time.Since(began); took != want {
+						t.Errorf("gave up after %v, want %v", took, want)
+					}
+				}
+				time.AfterFunc(6*time.Second-time.Millisecond, func() { frozen.Store(false) })
+				mustSucceed(t, call())
+			})
+		}
+	}
+}
+
 func TestStreamThatEndsAtOnceIsNotReopenedInABusyLoop(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		endsAtOnce := serve(t, respond(200, api.Event{Subscribed: true}))
