@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -114,7 +115,7 @@ func trimDetail(text []byte) []byte {
 func endingOf(v verdict, detail []byte) ending {
 	switch {
 	case v == verdictFailed:
-		return ending{kind: naked, delay: nakDelay(detail)}
+		return nakEnding(detail)
 	case v == verdictTerminated && len(detail) > 0:
 		return ending{kind: terminated, cause: fmt.Errorf("%w: %q", errTerminated, detail)}
 	case v == verdictTerminated:
@@ -137,6 +138,19 @@ func nakDelay(detail []byte) time.Duration {
 	}
 	delay, _ := time.ParseDuration(string(detail))
 	return min(max(delay, 0), maxNakDelay)
+}
+
+// nakDetail returns the detail of verdictFailed, from the text that follows -NAK and the time that the worker took.
+func nakDetail(text []byte, took time.Duration) []byte {
+	return fmt.Appendf(nil, "%v %v", nakDelay(text), took)
+}
+
+// nakEnding reads what nakDetail returns. A node of v0.10.0 sends no detail.
+func nakEnding(detail []byte) ending {
+	first, second, _ := strings.Cut(string(detail), " ")
+	delay, _ := time.ParseDuration(first)
+	took, _ := time.ParseDuration(second)
+	return ending{kind: naked, delay: delay, took: took}
 }
 
 // attempts finds this node's attempts by token. It is safe for concurrent use, and its lock comes after all others.

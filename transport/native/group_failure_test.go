@@ -212,7 +212,7 @@ func TestOneNakSendsNoRepeatToAWorkerThatIsStuck(t *testing.T) {
 
 func TestHungWorkerHasNoEventSetAsideThatRecoversSoon(t *testing.T) {
 	for _, prefetch := range []int{0, 1} {
-		for _, naks := range []int{2, 3} {
+		for _, naks := range []int{2, 12} {
 			t.Run(fmt.Sprintf("prefetch %d, %d Naks", prefetch, naks), func(t *testing.T) {
 				onEitherNode(t, time.Minute, func(t *testing.T, c *groupCluster, at int) {
 					c.setPrefetch(prefetch)
@@ -224,6 +224,88 @@ func TestHungWorkerHasNoEventSetAsideThatRecoversSoon(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestBacklogCostsARefusedEventNoAttempt(t *testing.T) {
+	onEitherNode(t, 5*time.Second, func(t *testing.T, c *groupCluster, at int) {
+		refuses := refusesBadAtFirst(6) // five delays and attempts take 3.55 s, and six 5.55 s
+		c.work(at, "orders", func(ctx context.Context, payload string, progress func()) string {
+			acksAfter(400*time.Millisecond)(ctx, payload, progress)
+			return refuses(ctx, payload, progress)
+		})
+		c.trickle("e", 100, 0, 10)
+		time.Sleep(2 * time.Minute)
+		c.wantCounts(100, 0)
+	})
+}
+
+func TestTimeThatAWorkerSpendsOnAnEventCountsForRetry(t *testing.T) {
+	onEitherNode(t, time.Minute, func(t *testing.T, c *groupCluster, at int) {
+		c.work(at, "orders", func(ctx context.Context, payload string, progress func()) string {
+			for range 2 {
+				acksAfter(10*time.Second)(ctx, payload, progress)
+				progress()
+			}
+			return "-NAK"
+		})
+		c.publish(0, "e", 1)
+		time.Sleep(5 * time.Minute)
+		c.want(0, 1, 3)
+	})
+}
+
+func TestWorkOnAJobBeginsWithTheLastAnswerToAnEarlierOne(t *testing.T) {
+	worker := new(subscription)
+	var all jobs
+	for i := range byte(5) {
+		all.list = append(all.list, job{token: token{i + 1}, worker: worker, began: int64(i)})
+	}
+	took := func(number byte) time.Duration { return all.took(token{number}, 100) }
+	if first, last, unknown := took(1), took(5), took(6); first != 100 || last != 96 || unknown != 0 {
+		t.Errorf("before an answer: got %v, %v and %v", first, last, unknown)
+	}
+	all.noteAnswer(token{1}, verdictDone, 10, time.Second)
+	all.noteAnswer(token{3}, verdictFailed, 30, time.Second)
+	if second, fourth, fifth := took(2), took(4), took(5); second != 90 || fourth != 70 || fifth != 70 {
+		t.Errorf("after two answers: got %v, %v and %v", second, fourth, fifth)
+	}
+}
+
+func TestNoEventWaitsForTwoTimeoutsBesideSeveralHungWorkers(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := startGroupCluster(t, 2, 5*time.Second)
+		for _, node := range []int{0, 1, 1} {
+			c.work(node, "orders", frozen)
+		}
+		for range 3 {
+			c.work(0, "orders", acksAfter(400*time.Millisecond))
+		}
+		time.Sleep(time.Second)
+		published := c.trickle("e", 300, 0, 0)
+		time.Sleep(3 * time.Minute)
+		if late := c.countLate(published, 110*time.Second); late > 0 {
+			t.Errorf("%d events have waited for two timeouts", late)
+		}
+	})
+}
+
+func TestWorkerThatSkipsAnEventGetsItsRepeatBeforeARefusingOne(t *testing.T) {
+	onEitherNode(t, 5*time.Second, func(t *testing.T, c *groupCluster, at int) {
+		skipped := false
+		c.work(0, "orders", func(context.Context, string, func()) string {
+			if !skipped {
+				skipped = true
+				return ""
+			}
+			return "+ACK"
+		})
+		c.publish(0, "skipped", 1)
+		time.Sleep(time.Second)
+		c.work(at, "orders", answers("-NAK"))
+		c.trickle("e", 10, time.Second, 0)
+		time.Sleep(2 * time.Minute)
+		c.wantCounts(11, 0)
+	})
 }
 
 func TestRepeatLeavesARefusingWorkerForABusyOne(t *testing.T) {

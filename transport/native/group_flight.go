@@ -23,6 +23,7 @@ type attempt struct {
 	size   int
 	repeat *repeat // nil for an event's first attempt
 
+	number   int64 // from load.begin
 	deadline int64 // see Budget.Now; guarded by flight.mu
 }
 
@@ -110,7 +111,7 @@ func (f *flight) begin(a *attempt, now int64) bool {
 		f.unanswered, f.owedSince = true, now
 	}
 	a.deadline = now + f.timeout()
-	a.load.busy.Add(1)
+	a.number = a.load.begin()
 	f.attempts = append(f.attempts, a)
 	f.bytes += a.size
 	f.sender.native.attempts.add(a)
@@ -135,6 +136,7 @@ func (f *flight) finish(a *attempt, now int64) bool {
 	f.attempts[0] = nil
 	f.attempts = f.attempts[1:]
 	f.release(a)
+	a.load.noteEnd(a.number, false)
 	f.unanswered, f.owedSince = len(f.attempts) > 0, now
 	return true
 }
@@ -272,7 +274,8 @@ func (f *flight) tick() {
 	now := f.now()
 	late := f.removeLate(now)
 	for _, a := range slices.Backward(late) { // the oldest may have blocked the others, and would do so again
-		a.load.noteTimeout(now)
+		a.load.noteEnd(a.number, true)
+		a.load.noteFailure(now)
 		f.repeatLater(a, ending{kind: timedOut}, now)
 	}
 	for _, a := range f.attempts {

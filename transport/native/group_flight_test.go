@@ -104,12 +104,12 @@ func TestWorkersLoadFollowsItsAnswersAndTimeouts(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		answer(extended, "+WPI")
 		time.Sleep(40 * time.Second)
-		want("one has timed out", 1, brokenAfter)
+		want("one has timed out", 1, 1)
 		time.Sleep(20 * time.Second)
-		want("the extended one has timed out", 0, 2*brokenAfter)
+		want("the extended one has timed out", 0, 2)
 		give()
 		time.Sleep(time.Minute)
-		want("a later one has timed out", 0, 3*brokenAfter)
+		want("a later one has timed out", 0, 3)
 	})
 }
 

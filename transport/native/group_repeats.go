@@ -19,7 +19,7 @@ const (
 	firstBackoff = 50 * time.Millisecond
 	lastBackoff  = 5 * time.Second
 	maxNakDelay  = time.Hour
-	// minFailures is how often an event must have failed before --retry sets it aside.
+	// minFailures is how often an event must have failed in one way before --retry sets it aside.
 	minFailures = 3
 	// maxWriteBytes limits the events that are set aside together, because the publishers' syncs wait for that write.
 	maxWriteBytes = 256 << 10
@@ -64,6 +64,7 @@ type repeat struct {
 
 	due     int64
 	backoff time.Duration // the last one
+	delay   time.Duration // after the last failure: the backoff, or what a Nak has named
 
 	suspect bool // its last worker was lost, perhaps because of it
 	alone   bool // it is a suspect at a worker, and no other is
@@ -72,23 +73,33 @@ type repeat struct {
 	failures                  int
 	cause                     error // of the last failure
 	firstFailure, lastFailure int64
-	counted                   countedFailures
+	naks, unanswered          failureCount
 	lastBalance               int64 // repeats.balance at the start of its last attempt
 }
 
-// countedFailures describes the failures of an event that count for --retry: those from its first timeout on, or all until
-// then. That timeout may be the fault of a hung worker, and must not use up the event's time.
-type countedFailures struct {
-	count       int
-	fromTimeout bool
-	since       int64
-	balance     int64 // repeats.balance after the first of them
+// failureCount counts an event's failures of one kind for --retry. With one count for all, a single timeout at a hung worker
+// would use up the time of an event that needs a few attempts.
+type failureCount struct {
+	count   int
+	lasted  time.Duration // since the first
+	balance int64         // repeats.balance after the first
+}
+
+// add counts a failure that came a time after the last one.
+func (c *failureCount) add(after time.Duration, balance int64) {
+	c.count++
+	if c.count == 1 {
+		c.balance = balance
+		return
+	}
+	c.lasted += after
 }
 
 // ending is how an attempt ended, if not with an acknowledgement.
 type ending struct {
 	kind  endingKind
 	delay time.Duration // of a Nak; 0 if it names none
+	took  time.Duration // until a Nak, without the wait behind earlier events
 	cause error         // of a Term
 }
 
@@ -168,16 +179,16 @@ func (all *repeats) decide(p *repeat, e ending, now int64, retry time.Duration) 
 		all.refused = append(all.refused, p)
 		return
 	}
-	all.countFailure(p, e.kind, now)
-	if all.givesUp(p, e.kind, now, retry) {
+	counted := all.countFailure(p, e, now)
+	if all.givesUp(p, counted, e.kind, now, retry) {
 		all.refused = append(all.refused, p)
 		return
 	}
-	delay := p.nextBackoff()
+	p.delay = p.nextBackoff()
 	if e.delay > 0 {
-		delay = max(e.delay, firstBackoff)
+		p.delay = max(e.delay, firstBackoff)
 	}
-	all.schedule(p, now+int64(delay))
+	all.schedule(p, now+int64(p.delay))
 }
 
 func (p *repeat) nextBackoff() time.Duration {
@@ -185,34 +196,35 @@ func (p *repeat) nextBackoff() time.Duration {
 	return p.backoff
 }
 
-func (all *repeats) countFailure(p *repeat, kind endingKind, now int64) {
+// countFailure records a failure, and returns the count of its kind.
+func (all *repeats) countFailure(p *repeat, e ending, now int64) failureCount {
 	if p.failures == 0 {
 		all.balance--
 		p.firstFailure = now
 	}
-	if p.failures == 0 || kind == timedOut && !p.counted.fromTimeout {
-		p.counted = countedFailures{fromTimeout: kind == timedOut, since: now, balance: all.balance}
-	}
-	p.counted.count++
-	p.failures++
-	p.lastFailure = now
-	switch kind {
+	counted, after := &p.unanswered, time.Duration(now-p.lastFailure)
+	switch e.kind {
 	case lost:
 		p.cause = errWorkerGone
 	case timedOut:
 		p.cause = delivery.ErrNoAck
 	default:
 		p.cause = errNak
+		counted, after = &p.naks, p.delay+e.took // a wait behind other events must not cost it attempts
 	}
+	counted.add(after, all.balance)
+	p.failures++
+	p.lastFailure = now
+	return *counted
 }
 
 // givesUp reports whether an event that has just failed is set aside. If so although most events fail, it does not do that
 // again for the time of retry.
-func (all *repeats) givesUp(p *repeat, kind endingKind, now int64, retry time.Duration) bool {
-	if retry == 0 || p.counted.count < minFailures || now-p.counted.since < int64(retry) {
+func (all *repeats) givesUp(p *repeat, counted failureCount, kind endingKind, now int64, retry time.Duration) bool {
+	if retry == 0 || counted.count < minFailures || counted.lasted < retry {
 		return false
 	}
-	if p.lastBalance > p.counted.balance { // the workers were healthy when the attempt began
+	if p.lastBalance > counted.balance { // the workers were healthy when the attempt began
 		return true
 	}
 	if kind == timedOut || now < all.nextInDoubt {
@@ -342,7 +354,7 @@ func (all *repeats) nextRefused() (batch []*repeat) {
 // notStored has an event repeated that could not be set aside.
 func (all *repeats) notStored(p *repeat, err error, now int64) {
 	cause := p.cause
-	all.countFailure(p, naked, now)
+	all.countFailure(p, ending{kind: naked}, now)
 	p.cause = fmt.Errorf("%v: %w", err, cause)
 	all.schedule(p, now+int64(p.nextBackoff()))
 }

@@ -15,11 +15,12 @@ type repeatsRun struct {
 	repeats
 	now   int64
 	retry time.Duration
+	delay time.Duration // that each Nak names
 }
 
 func (r *repeatsRun) first(kind endingKind, events ...int32) {
 	for _, number := range events {
-		r.add(&delivery.Event{Cost: number}, 1, ending{kind: kind}, r.now, r.retry)
+		r.add(&delivery.Event{Cost: number}, 1, ending{kind: kind, delay: r.delay}, r.now, r.retry)
 	}
 }
 
@@ -27,7 +28,7 @@ func (r *repeatsRun) wait(d time.Duration) { r.now += int64(d) }
 
 func (r *repeatsRun) end(kind endingKind, sent ...*repeat) {
 	for _, p := range sent {
-		r.ended(p, ending{kind: kind}, r.now, r.retry)
+		r.ended(p, ending{kind: kind, delay: r.delay}, r.now, r.retry)
 	}
 }
 
@@ -137,6 +138,9 @@ func TestWhenAFailingEventIsSetAside(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := repeatsRun{retry: test.retry}
+			if test.kind == naked {
+				r.delay = 10 * time.Second
+			}
 			if test.inDoubt {
 				r.nextInDoubt = int64(time.Hour)
 			}
@@ -158,15 +162,15 @@ func TestWhenAFailingEventIsSetAside(t *testing.T) {
 	}
 }
 
-func TestOnlyTheFirstTimeoutStartsTheCountForRetryAgain(t *testing.T) {
+func TestNaksAndMissingAnswersCountApartForRetry(t *testing.T) {
 	for name, test := range map[string]struct {
 		retry    time.Duration
 		attempts []endingKind // ten seconds apart; the last sets the event aside
 	}{
-		"three failures":      {time.Second, []endingKind{naked, naked, timedOut, naked, naked}},
-		"the time of --retry": {30 * time.Second, []endingKind{naked, timedOut, naked, naked, naked}},
-		"a second timeout":    {time.Second, []endingKind{naked, timedOut, timedOut, naked}},
-		"a timeout at first":  {time.Second, []endingKind{timedOut, naked, timedOut}},
+		"three Naks":           {firstBackoff, []endingKind{naked, timedOut, naked, timedOut, naked}},
+		"three timeouts":       {firstBackoff, []endingKind{timedOut, naked, timedOut, naked, timedOut}},
+		"a crash is no answer": {firstBackoff, []endingKind{timedOut, timedOut, lost, lost}},
+		"the time of timeouts": {30 * time.Second, []endingKind{naked, timedOut, timedOut, timedOut, timedOut}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := repeatsRun{retry: test.retry}
@@ -176,7 +180,7 @@ func TestOnlyTheFirstTimeoutStartsTheCountForRetryAgain(t *testing.T) {
 				r.ackOthers(1)
 				r.end(kind, r.wantSent(t, 1)...)
 			}
-			if got := r.report(r.now); got.Failures != len(test.attempts) || got.FirstFailure != time.Duration(r.now) {
+			if got := r.report(r.now); got.FirstFailure != time.Duration(r.now) {
 				t.Errorf("the report omits failures: %+v", got)
 			}
 			if r.nextRefused() == nil {
@@ -186,8 +190,35 @@ func TestOnlyTheFirstTimeoutStartsTheCountForRetryAgain(t *testing.T) {
 	}
 }
 
+func TestAttemptsOfARefusedEventDoNotDependOnItsWaits(t *testing.T) {
+	for _, test := range []struct {
+		retry time.Duration
+		nak   ending
+		want  int
+	}{
+		{5 * time.Second, ending{kind: naked}, 8},
+		{time.Minute, ending{kind: naked}, 19},
+		{time.Minute, ending{kind: naked, delay: 10 * time.Second}, 7},
+		{time.Minute, ending{kind: naked, delay: 10 * time.Second, took: 10 * time.Second}, 4},
+		{time.Minute, ending{kind: naked, took: time.Hour}, 3},
+	} {
+		for _, wait := range []time.Duration{10 * time.Second, time.Hour} {
+			var r repeatsRun
+			r.add(new(delivery.Event), 1, test.nak, r.now, test.retry)
+			attempts := 1
+			for ; r.nextRefused() == nil && attempts < 100; attempts++ {
+				r.wait(wait)
+				r.ended(r.wantSent(t, 0)[0], test.nak, r.now, test.retry)
+			}
+			if attempts != test.want {
+				t.Errorf("%+v with waits of %v: %d attempts", test, wait, attempts)
+			}
+		}
+	}
+}
+
 func TestOneEventIsSetAsidePerRetryWhileAllFail(t *testing.T) {
-	r := repeatsRun{retry: 15 * time.Second}
+	r := repeatsRun{retry: 15 * time.Second, delay: 5 * time.Second}
 	r.first(naked, 1, 2, 3, 4, 5)
 	var got []int
 	for range 9 {
@@ -355,10 +386,12 @@ func TestRankOfAWorker(t *testing.T) {
 	type state struct {
 		busy, failures int32
 		since          time.Duration // the last failure
+		hung           bool
 	}
 	rank := func(s state, isRepeat bool) int64 {
 		var w workload
 		w.busy.Store(s.busy)
+		w.hung.Store(s.hung)
 		for range s.failures {
 			w.noteFailure(0)
 		}
@@ -380,11 +413,37 @@ func TestRankOfAWorker(t *testing.T) {
 		"it avoids two at any load":      {isRepeat: true, better: state{busy: 100_000, failures: 1}, worse: state{failures: 2, since: time.Hour}},
 		"a repeat counts up to four":     {isRepeat: true, better: state{busy: 9, failures: 3}, worse: state{failures: 4}},
 		"and then goes to the less busy": {isRepeat: true, better: state{failures: 100}, worse: state{busy: 1, failures: 4}},
+		"a hung one comes last":          {isRepeat: true, better: state{busy: 100, failures: 100}, worse: state{failures: 1, hung: true}},
+		"of two, the busier one":         {isRepeat: true, better: state{failures: 9, hung: true}, worse: state{busy: 1, failures: 1, hung: true}},
+		"but not for a new event":        {better: state{failures: 1, hung: true}, worse: state{busy: 1}},
 	} {
 		if better, worse := rank(test.better, test.isRepeat), rank(test.worse, test.isRepeat); better >= worse {
 			t.Errorf("%s: the ranks are %d and %d", name, better, worse)
 		}
 	}
+}
+
+func TestWorkerIsHungIfItsNewestEventThatHasEndedTimedOut(t *testing.T) {
+	var w workload
+	first, second, third, fourth := w.begin(), w.begin(), w.begin(), w.begin()
+	for _, step := range []struct {
+		number         int64
+		timedOut, want bool
+	}{{second, false, false}, {first, true, false}, {fourth, true, true}, {third, false, true}, {w.begin(), false, false}} {
+		w.noteEnd(step.number, step.timedOut)
+		if got := w.hung.Load(); got != step.want {
+			t.Errorf("after event %d, hung is %t", step.number, got)
+		}
+	}
+}
+
+// endingOfAnswer passes a worker's answer through what its node sends.
+func endingOfAnswer(payload []byte, took time.Duration) ending {
+	v, detail := verdictOf(payload)
+	if v == verdictFailed {
+		detail = nakDetail(detail, took)
+	}
+	return endingOf(v, trimDetail(detail))
 }
 
 func TestEndingOfAnAnswer(t *testing.T) {
@@ -400,12 +459,18 @@ func TestEndingOfAnAnswer(t *testing.T) {
 		`-NAK -1s`:                   {kind: naked},
 		`+TERM`:                      {kind: terminated, cause: errTerminated},
 	} {
-		if got := endingOf(verdictOf([]byte(answer))); got != want {
+		if got := endingOfAnswer([]byte(answer), 0); got != want {
 			t.Errorf("%q: got %+v, want %+v", answer, got, want)
 		}
 	}
 	if got := endingOf(verdictOf([]byte("+TERM no\x1b[2J stock"))).cause.Error(); got != `the worker has called Term: "no\x1b[2J stock"` {
 		t.Errorf("the cause of a Term is %s", got)
+	}
+	if got := endingOfAnswer([]byte("-NAK 2s"), 1500*time.Microsecond); got != (ending{kind: naked, delay: 2 * time.Second, took: 1500 * time.Microsecond}) {
+		t.Errorf("a Nak that took 1.5 ms: got %+v", got)
+	}
+	if got := endingOf(verdictFailed, nil); got != (ending{kind: naked}) {
+		t.Errorf("a Nak from v0.10.0: got %+v", got)
 	}
 	if unmarked, marked := endingOf(verdictUnsent, nil), endingOf(verdictUnsent, []byte(detailUnsent)); unmarked.kind != lost || marked.kind != unsent {
 		t.Errorf("got %+v from v0.10.0, and %+v from this release", unmarked, marked)
@@ -417,8 +482,8 @@ func FuzzAnswer(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, payload []byte) {
-		v, detail := verdictOf(payload)
-		if e := endingOf(v, detail); len(detail) > maxDetail || e.delay < 0 || e.delay > maxNakDelay {
+		_, detail := verdictOf(payload)
+		if e := endingOfAnswer(payload, 0); e.took != 0 || len(detail) > maxDetail || e.delay < 0 || e.delay > maxNakDelay {
 			t.Errorf("got %+v from a detail of %d bytes", e, len(detail))
 		}
 	})

@@ -23,7 +23,9 @@ type job struct {
 	origin []byte
 	worker *subscription
 	size   int
+	number int64 // from worker.work.begin
 	since  int64 // when its time last started; see Budget.Now
+	began  int64 // when it arrived, or when the job before it last got an answer
 }
 
 // jobs lists a client's jobs, oldest first. It is safe for concurrent use.
@@ -44,7 +46,7 @@ func (c *Client) addJob(j job) bool {
 	if c.jobs.ended || len(c.jobs.list) > 0 && c.jobs.bytes+j.size > maxJobBytes {
 		return false
 	}
-	j.worker.work.busy.Add(1)
+	j.number = j.worker.work.begin()
 	c.jobs.list = append(c.jobs.list, j)
 	c.jobs.bytes += j.size
 	if c.jobs.timer == nil {
@@ -65,7 +67,8 @@ func (c *Client) endLateJobs() {
 			return false
 		}
 		c.jobs.release(j)
-		j.worker.work.noteTimeout(now)
+		j.worker.work.noteEnd(j.number, true)
+		j.worker.work.noteFailure(now)
 		return true
 	})
 	if len(c.jobs.list) == 0 {
@@ -108,6 +111,21 @@ func (j *jobs) cancel(t token) {
 	}
 }
 
+// took returns for how long the client has worked on a job: since it arrived, or since the last answer to an earlier one.
+// Until then it may have waited in the client's buffer. The result is 0 for an unknown token.
+func (j *jobs) took(t token, now int64) time.Duration {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	var began int64
+	for _, earlier := range j.list {
+		began = max(began, earlier.began)
+		if earlier.token == t {
+			return time.Duration(now - began)
+		}
+	}
+	return 0
+}
+
 // noteAnswer records a verdict, and returns the later jobs whose time starts again. They have only waited in the client's
 // buffer. That happens at most once per interval. An unknown token counts as earlier than all jobs, unless it repeats the last
 // answer: a worker that has reconnected first works through the events of its old connection.
@@ -121,7 +139,11 @@ func (j *jobs) noteAnswer(t token, v verdict, now int64, interval time.Duration)
 	if v != verdictWorking {
 		j.answered = t
 	}
-	if later := j.list[i+1:]; len(later) > 0 && now-j.restarted >= int64(interval) {
+	later := j.list[i+1:]
+	if len(later) > 0 {
+		later[0].began = now
+	}
+	if len(later) > 0 && now-j.restarted >= int64(interval) {
 		j.restarted = now
 		for k := range later {
 			later[k].since = now
@@ -132,16 +154,23 @@ func (j *jobs) noteAnswer(t token, v verdict, now int64, interval time.Duration)
 	case i < 0:
 	case v == verdictWorking:
 		j.list[i].since = now
-	case v == verdictDone:
-		j.list[i].worker.work.noteAck()
-		j.remove(i)
-	case v == verdictFailed:
-		j.list[i].worker.work.noteFailure(now)
-		j.remove(i)
 	default:
-		j.remove(i)
+		j.conclude(i, v, now)
 	}
 	return restarted
+}
+
+// conclude removes a job that has its final verdict. j.mu must be held.
+func (j *jobs) conclude(i int, v verdict, now int64) {
+	work := &j.list[i].worker.work
+	work.noteEnd(j.list[i].number, false)
+	switch v {
+	case verdictDone:
+		work.noteAck()
+	case verdictFailed:
+		work.noteFailure(now)
+	}
+	j.remove(i)
 }
 
 // Acknowledge takes a client's message to a subject for which [IsAnswer] is true. The event may have gone to another client.
@@ -154,7 +183,11 @@ func (c *Client) Acknowledge(name, payload []byte) {
 	c.Commit() // what the worker has published for the event comes first
 	n := c.native
 	v, detail := verdictOf(payload)
-	restarted := c.jobs.noteAnswer(t, v, n.budget.Now(), min(time.Second, n.config.AckTimeout/10))
+	now := n.budget.Now()
+	if v == verdictFailed {
+		detail = nakDetail(detail, c.jobs.took(t, now))
+	}
+	restarted := c.jobs.noteAnswer(t, v, now, min(time.Second, n.config.AckTimeout/10))
 	n.answer(origin, t, v, detail, c.router.burst)
 	for _, j := range restarted {
 		n.answer(j.origin, j.token, verdictWorking, nil, c.router.burst)
@@ -227,7 +260,7 @@ func (r *router) giveWorker(m *Msg, bundle *delivery.Event) error {
 		if s == nil {
 			break
 		}
-		if s.client.addJob(job{token: t, origin: r.origin, worker: s.worker(), size: len(m.Data), since: now}) {
+		if s.client.addJob(job{token: t, origin: r.origin, worker: s.worker(), size: len(m.Data), since: now, began: now}) {
 			s.client.queue.endLimits() // the group's window limits its events, and its sender would not learn of a drop
 			if s.client.put(s, r, []Msg{*m}, bundle, now) > 0 {
 				return nil

@@ -16,21 +16,34 @@ const (
 // safe for concurrent use.
 type workload struct {
 	busy     atomic.Int32 // unanswered events
-	failures atomic.Int32 // since its last acknowledgement; see noteTimeout
+	failures atomic.Int32 // since its last acknowledgement
 	failedAt atomic.Int64 // see Budget.Now
+
+	begun  atomic.Int64 // numbers its events
+	newest atomic.Int64 // the highest number of those that have ended
+	hung   atomic.Bool  // that one has timed out
+}
+
+// begin counts an event, and returns its number.
+func (w *workload) begin() int64 {
+	w.busy.Add(1)
+	return w.begun.Add(1)
+}
+
+// noteEnd records whether an event has timed out. Calls must not overlap.
+func (w *workload) noteEnd(number int64, timedOut bool) {
+	if number > w.newest.Load() {
+		w.newest.Store(number)
+		w.hung.Store(timedOut)
+	}
 }
 
 // maxFailures keeps the count of a long outage from overflowing.
 const maxFailures = 1 << 24
 
-func (w *workload) noteFailure(now int64) { w.addFailures(1, now) }
-
-// noteTimeout makes it look broken at once. Repeats would otherwise prefer a hung worker to one that has called Nak twice.
-func (w *workload) noteTimeout(now int64) { w.addFailures(brokenAfter, now) }
-
-func (w *workload) addFailures(n int32, now int64) {
+func (w *workload) noteFailure(now int64) {
 	if w.failures.Load() < maxFailures {
-		w.failures.Add(n)
+		w.failures.Add(1)
 	}
 	w.failedAt.Store(now)
 }
@@ -43,6 +56,8 @@ func (w *workload) rank(isRepeat bool, members, now int64) int64 {
 	const loadBits, fractionBits = 48, 16
 	busy, failures := int64(w.busy.Load()), int64(w.failures.Load())
 	switch {
+	case isRepeat && w.hung.Load():
+		return (brokenAfter+1)<<loadBits + busy<<fractionBits/members
 	case isRepeat && failures <= 1: // one may be the repeat's own, so it decides only between equal loads
 		return busy<<fractionBits/members + failures
 	case isRepeat:
