@@ -271,6 +271,37 @@ func TestWorkOnAJobBeginsWithTheLastAnswerToAnEarlierOne(t *testing.T) {
 	}
 }
 
+func TestLaterJobsRestartAtMostOncePerInterval(t *testing.T) {
+	worker := new(subscription)
+	var all jobs
+	for i := range byte(5) {
+		all.list = append(all.list, job{token: token{i + 1}, worker: worker})
+	}
+	for _, step := range []struct {
+		answered byte
+		now      int64
+		want     int
+	}{{5, 10, 0}, {1, 11, 3}, {2, 20, 0}, {3, 21, 1}} {
+		if got := all.noteAnswer(token{step.answered}, verdictDone, step.now, 10); len(got) != step.want {
+			t.Errorf("at %d, %d jobs have restarted, want %d", step.now, len(got), step.want)
+		}
+	}
+}
+
+func TestTimeoutsOfANodeCountAsItsLoad(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := startGroupCluster(t, 2, 0)
+		c.work(1, "orders", frozen)
+		c.work(0, "orders", acksAfter(100*time.Millisecond))
+		time.Sleep(time.Second)
+		c.publish(0, "first", 100)
+		time.Sleep(70 * time.Second)
+		c.publish(0, "second", 20)
+		time.Sleep(10 * time.Second)
+		c.wantCounts(119, 0) // all but the one that tries the node again
+	})
+}
+
 func TestNoEventWaitsForTwoTimeoutsBesideSeveralHungWorkers(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := startGroupCluster(t, 2, 5*time.Second)

@@ -484,6 +484,17 @@ func TestSilentNodesAreGivenUpAfterTheTimeoutAndOneAddressesPartOfIt(t *testing.
 	}
 }
 
+func TestNodesThatFailAtOnceAreGivenUpAfterTheTimeout(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		began := time.Now()
+		_, err := newClient(t, 0, refused(t), refused(t)).Watch(t.Context(), nil).Next()
+		wantKind(t, err, api.Unreachable, "refused")
+		if took := time.Since(began); took != client.DefaultTimeout {
+			t.Errorf("gave up after %v", took)
+		}
+	})
+}
+
 func TestStreamThatEndsAtOnceIsNotReopenedInABusyLoop(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		endsAtOnce := serve(t, respond(200, api.Event{Subscribed: true}))
