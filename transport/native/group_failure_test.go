@@ -212,13 +212,14 @@ func TestOneNakSendsNoRepeatToAWorkerThatIsStuck(t *testing.T) {
 
 func TestHungWorkerHasNoEventSetAsideThatRecoversSoon(t *testing.T) {
 	for _, prefetch := range []int{0, 1} {
-		for _, naks := range []int{2, 12} {
+		// From four Naks in a row on, the hung worker is tried too.
+		for naks, within := range map[int]time.Duration{2: 5 * time.Minute, 3: 5 * time.Minute, 12: time.Hour} {
 			t.Run(fmt.Sprintf("prefetch %d, %d Naks", prefetch, naks), func(t *testing.T) {
 				onEitherNode(t, time.Minute, func(t *testing.T, c *groupCluster, at int) {
 					c.setPrefetch(prefetch)
 					c.besideAHungWorker(at, naks)
 					c.trickle("e", 140, 200*time.Millisecond, 10)
-					time.Sleep(5 * time.Minute)
+					time.Sleep(within)
 					c.wantCounts(141, 0)
 				})
 			})
@@ -318,6 +319,22 @@ func TestNoEventWaitsForTwoTimeoutsBesideSeveralHungWorkers(t *testing.T) {
 			t.Errorf("%d events have waited for two timeouts", late)
 		}
 	})
+}
+
+func TestRepeatsLeaveARefusingWorkerOnceAHungOneIsReplaced(t *testing.T) {
+	for _, events := range []int{2, 100} {
+		onEitherNode(t, time.Minute, func(t *testing.T, c *groupCluster, at int) {
+			hung := c.work(1, "orders", frozen)
+			c.publish(0, "e", events)
+			time.Sleep(time.Second)
+			c.work(at, "orders", answers("-NAK"))
+			time.Sleep(65 * time.Second)
+			hung.kill()
+			c.work(1, "orders", acksAfter(time.Millisecond))
+			time.Sleep(time.Minute)
+			c.wantCounts(events, 0)
+		})
+	}
 }
 
 func TestWorkerThatSkipsAnEventGetsItsRepeatBeforeARefusingOne(t *testing.T) {

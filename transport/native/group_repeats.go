@@ -63,7 +63,7 @@ type repeat struct {
 	number uint64
 
 	due     int64
-	backoff time.Duration // the last one
+	backoff backoff       // after attempts that were no failures
 	delay   time.Duration // after the last failure: the backoff, or what a Nak has named
 
 	suspect bool // its last worker was lost, perhaps because of it
@@ -83,6 +83,7 @@ type failureCount struct {
 	count   int
 	lasted  time.Duration // since the first
 	balance int64         // repeats.balance after the first
+	backoff backoff
 }
 
 // add counts a failure that came a time after the last one.
@@ -162,7 +163,7 @@ func (all *repeats) leaveWorker(p *repeat, answered bool) {
 // decide puts a repeat whose attempt has ended into one of the lists.
 func (all *repeats) decide(p *repeat, e ending, now int64, retry time.Duration) {
 	if e.kind == unsent {
-		all.schedule(p, now+int64(p.nextBackoff()))
+		all.schedule(p, now+int64(p.backoff.next()))
 		return
 	}
 	p.suspect = e.kind == lost
@@ -184,20 +185,23 @@ func (all *repeats) decide(p *repeat, e ending, now int64, retry time.Duration) 
 		all.refused = append(all.refused, p)
 		return
 	}
-	p.delay = p.nextBackoff()
+	p.delay = counted.backoff.next()
 	if e.delay > 0 {
 		p.delay = max(e.delay, firstBackoff)
 	}
 	all.schedule(p, now+int64(p.delay))
 }
 
-func (p *repeat) nextBackoff() time.Duration {
-	p.backoff = min(max(2*p.backoff, firstBackoff), lastBackoff)
-	return p.backoff
+// backoff yields the growing delays before the repeats of an event.
+type backoff struct{ last time.Duration }
+
+func (b *backoff) next() time.Duration {
+	b.last = min(max(2*b.last, firstBackoff), lastBackoff)
+	return b.last
 }
 
 // countFailure records a failure, and returns the count of its kind.
-func (all *repeats) countFailure(p *repeat, e ending, now int64) failureCount {
+func (all *repeats) countFailure(p *repeat, e ending, now int64) *failureCount {
 	if p.failures == 0 {
 		all.balance--
 		p.firstFailure = now
@@ -210,17 +214,18 @@ func (all *repeats) countFailure(p *repeat, e ending, now int64) failureCount {
 		p.cause = delivery.ErrNoAck
 	default:
 		p.cause = errNak
+		p.unanswered = failureCount{}            // it has not blocked this worker
 		counted, after = &p.naks, p.delay+e.took // a wait behind other events must not cost it attempts
 	}
 	counted.add(after, all.balance)
 	p.failures++
 	p.lastFailure = now
-	return *counted
+	return counted
 }
 
 // givesUp reports whether an event that has just failed is set aside. If so although most events fail, it does not do that
 // again for the time of retry.
-func (all *repeats) givesUp(p *repeat, counted failureCount, kind endingKind, now int64, retry time.Duration) bool {
+func (all *repeats) givesUp(p *repeat, counted *failureCount, kind endingKind, now int64, retry time.Duration) bool {
 	if retry == 0 || counted.count < minFailures || counted.lasted < retry {
 		return false
 	}
@@ -356,7 +361,7 @@ func (all *repeats) notStored(p *repeat, err error, now int64) {
 	cause := p.cause
 	all.countFailure(p, ending{kind: naked}, now)
 	p.cause = fmt.Errorf("%v: %w", err, cause)
-	all.schedule(p, now+int64(p.nextBackoff()))
+	all.schedule(p, now+int64(p.backoff.next()))
 }
 
 // remove forgets a repeat that is in no list.

@@ -167,10 +167,11 @@ func TestNaksAndMissingAnswersCountApartForRetry(t *testing.T) {
 		retry    time.Duration
 		attempts []endingKind // ten seconds apart; the last sets the event aside
 	}{
-		"three Naks":           {firstBackoff, []endingKind{naked, timedOut, naked, timedOut, naked}},
-		"three timeouts":       {firstBackoff, []endingKind{timedOut, naked, timedOut, naked, timedOut}},
-		"a crash is no answer": {firstBackoff, []endingKind{timedOut, timedOut, lost, lost}},
-		"the time of timeouts": {30 * time.Second, []endingKind{naked, timedOut, timedOut, timedOut, timedOut}},
+		"three Naks":               {firstBackoff, []endingKind{naked, timedOut, naked, timedOut, naked}},
+		"three timeouts in a row":  {firstBackoff, []endingKind{timedOut, timedOut, naked, timedOut, timedOut, timedOut}},
+		"each has its own backoff": {7 * firstBackoff, []endingKind{timedOut, naked, naked, naked, naked}},
+		"a crash is no answer":     {firstBackoff, []endingKind{timedOut, timedOut, lost, lost}},
+		"the time of timeouts":     {30 * time.Second, []endingKind{naked, timedOut, timedOut, timedOut, timedOut}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := repeatsRun{retry: test.retry}
@@ -401,21 +402,24 @@ func TestRankOfAWorker(t *testing.T) {
 		isRepeat      bool
 		better, worse state
 	}{
-		"less busy":                      {better: state{busy: 1}, worse: state{busy: 2}},
-		"three failures are no load":     {better: state{failures: 3}, worse: state{busy: 1}},
-		"four are":                       {better: state{busy: 3}, worse: state{failures: 4}},
-		"but no more than their number":  {better: state{failures: 4}, worse: state{busy: 5}},
-		"an idle one is tried again":     {better: state{failures: 100, since: probeAfter}, worse: state{busy: 1}},
-		"but not too soon":               {better: state{busy: 1}, worse: state{failures: 100, since: probeAfter - 1}},
-		"and with one event":             {better: state{busy: 100}, worse: state{busy: 1, failures: 100, since: time.Hour}},
-		"a repeat goes to the less busy": {isRepeat: true, better: state{failures: 1}, worse: state{busy: 1}},
-		"or else avoids any failure":     {isRepeat: true, better: state{busy: 1}, worse: state{busy: 1, failures: 1, since: time.Hour}},
-		"it avoids two at any load":      {isRepeat: true, better: state{busy: 100_000, failures: 1}, worse: state{failures: 2, since: time.Hour}},
-		"a repeat counts up to four":     {isRepeat: true, better: state{busy: 9, failures: 3}, worse: state{failures: 4}},
-		"and then goes to the less busy": {isRepeat: true, better: state{failures: 100}, worse: state{busy: 1, failures: 4}},
-		"a hung one comes last":          {isRepeat: true, better: state{busy: 100, failures: 100}, worse: state{failures: 1, hung: true}},
-		"of two, the busier one":         {isRepeat: true, better: state{failures: 9, hung: true}, worse: state{busy: 1, failures: 1, hung: true}},
-		"but not for a new event":        {better: state{failures: 1, hung: true}, worse: state{busy: 1}},
+		"less busy":                        {better: state{busy: 1}, worse: state{busy: 2}},
+		"three failures are no load":       {better: state{failures: 3}, worse: state{busy: 1}},
+		"four are":                         {better: state{busy: 3}, worse: state{failures: 4}},
+		"but no more than their number":    {better: state{failures: 4}, worse: state{busy: 5}},
+		"an idle one is tried again":       {better: state{failures: 100, since: probeAfter}, worse: state{busy: 1}},
+		"but not too soon":                 {better: state{busy: 1}, worse: state{failures: 100, since: probeAfter - 1}},
+		"and with one event":               {better: state{busy: 100}, worse: state{busy: 1, failures: 100, since: time.Hour}},
+		"a repeat goes to the less busy":   {isRepeat: true, better: state{failures: 1}, worse: state{busy: 1}},
+		"or else avoids any failure":       {isRepeat: true, better: state{busy: 1}, worse: state{busy: 1, failures: 1, since: time.Hour}},
+		"it avoids two at any load":        {isRepeat: true, better: state{busy: 100_000, failures: 1}, worse: state{failures: 2, since: time.Hour}},
+		"a repeat counts up to four":       {isRepeat: true, better: state{busy: 9, failures: 3}, worse: state{failures: 4}},
+		"and then goes to the less busy":   {isRepeat: true, better: state{failures: 100}, worse: state{busy: 1, failures: 4}},
+		"a hung one comes last":            {isRepeat: true, better: state{busy: 100, failures: 100}, worse: state{failures: 1, hung: true}},
+		"of two, the busier one":           {isRepeat: true, better: state{failures: 9, hung: true}, worse: state{busy: 1, failures: 1, hung: true}},
+		"when idle, it is as if broken":    {isRepeat: true, better: state{failures: 1, hung: true, since: probeAfter}, worse: state{busy: 1, failures: 4}},
+		"and no better":                    {isRepeat: true, better: state{busy: 100, failures: 3}, worse: state{failures: 1, hung: true, since: probeAfter}},
+		"it gets one repeat at a time":     {isRepeat: true, better: state{busy: 100, failures: 4}, worse: state{busy: 1, failures: 1, hung: true, since: time.Hour}},
+		"a new event may go to a hung one": {better: state{failures: 1, hung: true}, worse: state{busy: 1}},
 	} {
 		if better, worse := rank(test.better, test.isRepeat), rank(test.worse, test.isRepeat); better >= worse {
 			t.Errorf("%s: the ranks are %d and %d", name, better, worse)

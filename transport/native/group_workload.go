@@ -8,7 +8,7 @@ import (
 const (
 	// brokenAfter is the number of failures in a row from which a worker or a node looks broken. Fewer may be bad events.
 	brokenAfter = 4
-	// probeAfter is how long after its last failure an idle one gets another new event, so that it can recover.
+	// probeAfter is how long after its last failure an idle one gets another event, so that it can recover.
 	probeAfter = time.Second
 )
 
@@ -55,7 +55,10 @@ func (w *workload) noteAck() { w.failures.Store(0) }
 func (w *workload) rank(isRepeat bool, members, now int64) int64 {
 	const loadBits, fractionBits = 48, 16
 	busy, failures := int64(w.busy.Load()), int64(w.failures.Load())
+	dueForProbe := busy == 0 && now-w.failedAt.Load() >= int64(probeAfter)
 	switch {
+	case isRepeat && w.hung.Load() && dueForProbe: // it may have recovered, and the others may refuse everything
+		return brokenAfter << loadBits
 	case isRepeat && w.hung.Load():
 		return (brokenAfter+1)<<loadBits + busy<<fractionBits/members
 	case isRepeat && failures <= 1: // one may be the repeat's own, so it decides only between equal loads
@@ -64,7 +67,6 @@ func (w *workload) rank(isRepeat bool, members, now int64) int64 {
 		return min(failures, brokenAfter)<<loadBits + busy<<fractionBits/members
 	}
 	load := busy
-	dueForProbe := busy == 0 && now-w.failedAt.Load() >= int64(probeAfter)
 	if failures >= brokenAfter && !dueForProbe {
 		load += failures
 	}
