@@ -289,6 +289,18 @@ func TestLaterJobsRestartAtMostOncePerInterval(t *testing.T) {
 	}
 }
 
+func TestAnswerEndsAWorkersHang(t *testing.T) {
+	for _, v := range []verdict{verdictDone, verdictFailed, verdictTerminated, verdictWorking} {
+		worker := new(subscription)
+		worker.work.noteEnd(worker.work.begin(), true)
+		all := jobs{list: []job{{token: token{1}, worker: worker, number: worker.work.begin()}}}
+		all.noteAnswer(token{1}, v, 0, time.Second)
+		if hung := worker.work.hung.Load(); hung != (v == verdictWorking) {
+			t.Errorf("after the verdict %c, hung is %t", v, hung)
+		}
+	}
+}
+
 func TestTimeoutsOfANodeCountAsItsLoad(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := startGroupCluster(t, 2, 0)
