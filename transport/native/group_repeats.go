@@ -63,8 +63,7 @@ type repeat struct {
 	number uint64
 
 	due     int64
-	backoff backoff       // after attempts that were no failures
-	delay   time.Duration // after the last failure: the backoff, or what a Nak has named
+	backoff backoff // after attempts that were no failures
 
 	suspect bool // its last worker was lost, perhaps because of it
 	alone   bool // it is a suspect at a worker, and no other is
@@ -73,8 +72,9 @@ type repeat struct {
 	failures                  int
 	cause                     error // of the last failure
 	firstFailure, lastFailure int64
-	naks, unanswered          failureCount
-	lastBalance               int64 // repeats.balance at the start of its last attempt
+	timeouts                  failureCount // since its last other failure
+	others                    failureCount // Naks and crashes
+	lastBalance               int64        // repeats.balance at the start of its last attempt
 }
 
 // failureCount counts an event's failures of one kind for --retry. With one count for all, a single timeout at a hung worker
@@ -84,6 +84,7 @@ type failureCount struct {
 	lasted  time.Duration // since the first
 	balance int64         // repeats.balance after the first
 	backoff backoff
+	delay   time.Duration // after the last: the backoff, or what a Nak has named
 }
 
 // add counts a failure that came a time after the last one.
@@ -185,11 +186,11 @@ func (all *repeats) decide(p *repeat, e ending, now int64, retry time.Duration) 
 		all.refused = append(all.refused, p)
 		return
 	}
-	p.delay = counted.backoff.next()
+	counted.delay = counted.backoff.next()
 	if e.delay > 0 {
-		p.delay = max(e.delay, firstBackoff)
+		counted.delay = max(e.delay, firstBackoff)
 	}
-	all.schedule(p, now+int64(p.delay))
+	all.schedule(p, now+int64(counted.delay))
 }
 
 // backoff yields the growing delays before the repeats of an event.
@@ -206,16 +207,19 @@ func (all *repeats) countFailure(p *repeat, e ending, now int64) *failureCount {
 		all.balance--
 		p.firstFailure = now
 	}
-	counted, after := &p.unanswered, time.Duration(now-p.lastFailure)
+	if e.kind != timedOut {
+		p.timeouts = failureCount{}
+	}
+	counted, after := &p.others, time.Duration(now-p.lastFailure)
 	switch e.kind {
 	case lost:
 		p.cause = errWorkerGone
 	case timedOut:
 		p.cause = delivery.ErrNoAck
+		counted = &p.timeouts
 	default:
 		p.cause = errNak
-		p.unanswered = failureCount{}            // it has not blocked this worker
-		counted, after = &p.naks, p.delay+e.took // a wait behind other events must not cost it attempts
+		after = counted.delay + e.took // a wait behind other events must not cost it attempts
 	}
 	counted.add(after, all.balance)
 	p.failures++

@@ -162,7 +162,7 @@ func TestWhenAFailingEventIsSetAside(t *testing.T) {
 	}
 }
 
-func TestNaksAndMissingAnswersCountApartForRetry(t *testing.T) {
+func TestTimeoutsCountApartForRetry(t *testing.T) {
 	for name, test := range map[string]struct {
 		retry    time.Duration
 		attempts []endingKind // ten seconds apart; the last sets the event aside
@@ -170,7 +170,8 @@ func TestNaksAndMissingAnswersCountApartForRetry(t *testing.T) {
 		"three Naks":               {firstBackoff, []endingKind{naked, timedOut, naked, timedOut, naked}},
 		"three timeouts in a row":  {firstBackoff, []endingKind{timedOut, timedOut, naked, timedOut, timedOut, timedOut}},
 		"each has its own backoff": {7 * firstBackoff, []endingKind{timedOut, naked, naked, naked, naked}},
-		"a crash is no answer":     {firstBackoff, []endingKind{timedOut, timedOut, lost, lost}},
+		"a crash counts with Naks": {10 * time.Second, []endingKind{naked, naked, lost, lost}},
+		"a timeout loses no delay": {7 * firstBackoff, []endingKind{naked, timedOut, naked, timedOut, naked, timedOut, naked}},
 		"the time of timeouts":     {30 * time.Second, []endingKind{naked, timedOut, timedOut, timedOut, timedOut}},
 	} {
 		t.Run(name, func(t *testing.T) {
