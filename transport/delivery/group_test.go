@@ -142,5 +142,24 @@ func TestStoreRefusesAnEventThatReachesNoDurableReceiver(t *testing.T) {
 		if offered := run.Total().Offered; offered != 2 {
 			t.Errorf("the receivers got %d events", offered)
 		}
+		if refused := run.Topic("a").hub.budget.health.allRefusals.Load(); refused != 2 {
+			t.Errorf("%d refusals are counted, want 2", refused)
+		}
+	})
+}
+
+func TestStoreReportsAnEventThatIsTooLargeForAnOrdinaryReceiver(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.create("ordinary")
+		run.g.subscribe("ordinary", "s")
+		run.g.link("a", "ordinary", 0)
+		var b Burst
+		a := run.Topic("a")
+		a.StoreVia(numberedEvent(0, 100_000), &b, noSink{})
+		_, err := b.Accepted(true)
+		refused := a.hub.budget.health.allRefusals.Load()
+		if !errors.Is(err, ErrTooLarge) || refused != 1 || run.Total().Offered != 0 {
+			t.Errorf("got %v, with %d refusals and %d events offered", err, refused, run.Total().Offered)
+		}
 	})
 }

@@ -52,14 +52,15 @@ func (f *fanout) recipient(to Recipient) *Receiver {
 
 // admitFor is like admit for an event that only one receiver gets.
 func (t *Topic) admitFor(r *Receiver, ev *Event) receipt {
-	if limit := maxTailOf([]*Receiver{r}); len(ev.Tail) > limit {
-		return receipt{refusal: fmt.Errorf("%w: it has %d bytes, and the limit is %d", ErrTooLarge, len(ev.Tail), limit)}
+	err := checkSize(ev, maxTailOf([]*Receiver{r}))
+	if err != nil {
+		return receipt{refusal: err}
 	}
 	if !r.Durable() {
 		return receipt{}
 	}
 	store, bytes := t.hub.budget.store, spool.Size(len(ev.Tail))
-	err := r.events.CheckShare(bytes)
+	err = r.events.CheckShare(bytes)
 	if err == nil {
 		err = store.Admit(bytes, true)
 	}

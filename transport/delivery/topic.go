@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"fmt"
 	"math"
 	"sync/atomic"
 
@@ -50,12 +51,18 @@ func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) { t.publish(t.current
 // HasReceipts reports whether the topic's policy has floe answer requests itself.
 func (t *Topic) HasReceipts() bool { return t.current().receipts }
 
-// StoreVia is like PublishVia, but also refuses an event that would reach no durable receiver.
+// StoreVia is like PublishVia, but also refuses an event that would reach no durable receiver, or that exceeds
+// [Topic.MaxTail]. The status reports each refusal, because the publisher is not told the reason.
 func (t *Topic) StoreVia(ev *Event, b *Burst, sink Sink) {
 	f := t.current()
 	t.hub.applyCostRule(ev)
 	if !f.logsReached(Published, ev.Cost).lasting {
-		b.note(receipt{refusal: errNoReceiver})
+		b.note(t.refuse(errNoReceiver))
+		return
+	}
+	err := checkSize(ev, t.MaxTail(ev.Cost))
+	if err != nil {
+		b.note(t.refuse(err))
 		return
 	}
 	t.publish(f, ev, b, sink)
@@ -100,6 +107,13 @@ func (t *Topic) MaxTail(cost int32) int {
 		}
 	}
 	return limit
+}
+
+func checkSize(ev *Event, maxTail int) error {
+	if len(ev.Tail) > maxTail {
+		return fmt.Errorf("%w: it has %d bytes, and the limit is %d", ErrTooLarge, len(ev.Tail), maxTail)
+	}
+	return nil
 }
 
 func maxTailOf(receivers []*Receiver) int {

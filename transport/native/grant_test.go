@@ -142,7 +142,8 @@ func TestSubscriptionIsAnnouncedAsItsPermittedParts(t *testing.T) {
 			{"|a.x a.y", "a.*", "[a.x a.y] 2"},
 			{"|a.x a.y", "a.* q", "[a.x a.y] 2"},
 			{"|a.x", "b", "[] 0"},
-			{"|", "_INBOX.x", "[] 0"},
+			{"|", "_INBOX.x", "[P:_INBOX.x] 1"},
+			{"|", "_INBOX.>", "[] 0"},
 			{"a|", "_INBOX.*", "[] 0"},
 			{"a|", "_INBOX.>", "[] 0"},
 			{"a|", "_INBOX.x.*", "[P:_INBOX.x.*] 1"},
@@ -183,7 +184,7 @@ func TestChangedGrantAppliesToSubscriptionsOnEveryNode(t *testing.T) {
 			{"|a.y", "[b.* q]", "[_INBOX.x a.y]", "[0 a.y 2 _INBOX.x mine]"},
 			{"", "[]", "[_INBOX.x a.* b.*]", "[0 a.x 0 a.y 1 b.x 2 _INBOX.x 2 _INBOX.x mine]"},
 			{"|b.x", "[a.*]", "[_INBOX.x b.x]", "[1 b.x 2 _INBOX.x mine]"},
-			{"|", "[_INBOX.x b.* q]", "[_INBOX.x]", "[]"},
+			{"|", "[b.* q]", "[_INBOX.x]", "[]"},
 		} {
 			p := granted("me", row[0])
 			same(t, row, slices.Sorted(slices.Values(c.Limit(p))), row[1])
@@ -203,7 +204,8 @@ func TestChangedGrantAppliesToSubscriptionsOnEveryNode(t *testing.T) {
 			time.Sleep(time.Second)
 			same(t, row, strings.Fields(strings.Join(c.receive(0), " ")), row[3])
 		}
-		same(t, "index entries under an empty grant", n1.subjects.Len()+n2.subjects.Len(), "0")
+		same(t, "announced under an empty grant", c.announced(), "[P:_INBOX.x] 3")
+		same(t, "index entries of each node", fmt.Sprint(n1.subjects.Len(), n2.subjects.Len()), "1 1")
 	})
 }
 

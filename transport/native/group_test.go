@@ -609,3 +609,18 @@ func TestHandOverRecallsTheEventsInFlight(t *testing.T) {
 		c.want(2*groupWindow, 0, groupWindow)
 	})
 }
+
+func TestStoreReportsATopicThatHasLostItsOnlyGroup(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := startGroupCluster(t, 1, 0)
+		c.group.do(t, fsm.DropGroup{Topic: "orders", Name: "billing"})
+		virtual.Wait()
+		publisher := connect(t, c.nodes[0].Native)
+		if publisher.Store([]byte("no.topic"), &Msg{}) || strings.Contains(c.findings(0), "refused") {
+			t.Errorf("a subject without a topic is stored or reported: %s", c.findings(0))
+		}
+		if publisher.Store([]byte("orders"), &Msg{}) || !strings.Contains(c.findings(0), "no durable receiver") {
+			t.Errorf("the event is stored, or its refusal is not reported: %s", c.findings(0))
+		}
+	})
+}

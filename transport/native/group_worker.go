@@ -295,11 +295,15 @@ func (n *Native) Workers(topic, group string) (count int) {
 	return count
 }
 
-// mayMissEvents reports whether this node has a subscriber that is not just a worker. n.mu must be held.
+// mayMissEvents reports whether this node has a subscriber that is neither a worker nor an inbox. A requester notices
+// a missing reply itself. n.mu must be held.
 func (n *Native) mayMissEvents() bool {
 	g := n.config.Group.View().Graph
 	for c := range n.clients {
 		for _, s := range c.subs {
+			if s.awaitsReplies() {
+				continue
+			}
 			topic, literal := subject.TopicName([]byte(s.Pattern))
 			if !literal || !g.HasGroup(topic, s.group) {
 				return true

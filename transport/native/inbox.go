@@ -77,9 +77,10 @@ func (g *guard) listsInbox(name []byte) bool {
 }
 
 // needsPrivateRoute reports whether [Client.ReplySubject] can make a subject private that the pattern matches.
+// Even a principal without permissions gets its inbox, because nats.go does not subscribe to it again after a later grant.
 func (g *guard) needsPrivateRoute(pattern string) bool {
 	switch first, _, _ := strings.Cut(pattern, "."); {
-	case g.permissions == nil || g.permissions.None():
+	case g.permissions == nil:
 		return false
 	case inboxOf(pattern) != "":
 		return !g.permissions.Covers(access.Subscribe, pattern)

@@ -71,7 +71,7 @@ func (p *publisher) Store(name []byte, m *Msg) bool {
 	if !bytes.Equal(name, p.subject) {
 		p.lookUp(name)
 	}
-	if !p.asEvents || !p.Fits(name, m) {
+	if p.topic == nil {
 		return false
 	}
 	p.current = Msg{Data: m.Data, Header: m.Header}

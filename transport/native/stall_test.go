@@ -244,7 +244,10 @@ func TestStopReportsTheEventsBehindAStalledStreamOnly(t *testing.T) {
 }
 
 func TestTimeoutIsALossAtOnceUnlessNoSubscriberCanMissEvents(t *testing.T) {
-	for subscription, lost := range map[string]bool{"A": true, "A undeclared": true, "* billing": true, "A billing": false} {
+	for subscription, lost := range map[string]bool{
+		"A": true, "A undeclared": true, "* billing": true, "_INBOX.>": true, "_INBOX.*.1": true,
+		"A billing": false, "_INBOX.a.*": false, "_INBOX_app.a.*": false,
+	} {
 		virtual.Test(t, func(t *testing.T) {
 			net, at2 := newNet(t, newGroup(t, "A")), new(stalls)
 			net.group.do(t, fsm.RaiseVersion{Version: fsm.Version10})

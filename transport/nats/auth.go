@@ -3,7 +3,6 @@ package nats
 import (
 	"errors"
 	"net/netip"
-	"strings"
 
 	"floe/fsm"
 	"floe/topics/access"
@@ -55,8 +54,7 @@ func (c *conn) authorize() protocolError {
 	}
 	c.about.Principal = d.Client.Name
 	for _, silenced := range c.client.Limit(d.Permissions) {
-		pattern, group, _ := strings.Cut(silenced, " ")
-		c.out.addUrgent(subscriptionViolation(pattern, group))
+		c.out.addUrgent(suspensionNotice(silenced))
 	}
 	return ""
 }

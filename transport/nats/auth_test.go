@@ -46,6 +46,60 @@ func TestGrantAppliesToTheOperationsThatFollowIt(t *testing.T) {
 	})
 }
 
+func TestPublishThatTheRoleForbidsIsReportedOnce(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		reported := make(chan error, 10)
+		n := startWith(t, fsm.Version6, Config{Denied: func(_ string, err error) { reported <- err }})
+		var audit strings.Builder
+		n.server.config.Audit = hclog.New(&hclog.LoggerOptions{Output: &audit})
+		n.do(fsm.SetToken{Token: fsm.Token{Name: "w", Role: fsm.RoleRead, Hash: fsm.HashToken("w")}})
+		n.connect(`,"auth_token":"w"`).talk("PUB a 0||PING|", violation("Publish to", "a")+"PONG|")
+		if len(reported) != 1 || audit.Len() > 0 {
+			t.Fatalf("%d reports, and the log %q", len(reported), audit.String())
+		}
+		err := <-reported
+		denial, ok := errors.AsType[*access.Denial](err)
+		want := access.Denial{Who: "token:w", Action: access.Publish, What: "a"}
+		if !ok || *denial != want || !strings.Contains(err.Error(), "has the role read, and publishing needs the role publish") {
+			t.Errorf("reported: %v", err)
+		}
+	})
+}
+
+func TestSuspendedSubscriptionIsNamedWithoutQuotesAndResumes(t *testing.T) {
+	for subject, shown := range map[string]string{"a": "a", `"b"`: `\"b\"`} {
+		memnet.Test(t, func(t *testing.T) {
+			n := start(t, fsm.Version6, 0)
+			c := n.as("c", ">", ">")
+			c.talk("SUB "+subject+" 1|PING|", "PONG|")
+			n.as("c", ">", "b")
+			c.talk("", "-ERR 'Permissions Violation for Subscription to "+shown+": suspended until a grant permits it'|")
+			n.as("c", ">", ">")
+			c.talk("PUB "+subject+" 0||", "MSG "+subject+" 1 0||")
+		})
+	}
+}
+
+func TestInboxReceivesOnlyWhileItsPrincipalHasAPermission(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version6, 0)
+		asker, service := n.as("asker", "", ""), n.as("service", "", "svc")
+		service.talk("SUB svc 1|PING|", "PONG|")
+		asker.talk("SUB _INBOX.a.* 1|PUB svc _INBOX.a.1 0||", violation("Publish to", "svc"))
+
+		n.as("asker", "svc", "")
+		asker.talk("PUB svc _INBOX.a.2 0||", "")
+		reply, _, _ := service.message()
+		service.talk("PUB "+reply+" 0||", "")
+		asker.talk("", "MSG _INBOX.a.2 1 0||")
+
+		n.as("asker", "", "")
+		asker.talk("PING|", "PONG|")
+		service.talk("PUB "+reply+" 0||PING|", "PONG|")
+		asker.talk("PING|", "PONG|")
+	})
+}
+
 func TestConnectionEndsWithItsCertificate(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		cert := testca.New(t, "demo").Client("c", fsm.RoleRead, pingInterval+time.Minute)
@@ -62,7 +116,7 @@ func TestConnectionEndsWithItsCertificate(t *testing.T) {
 			t.Errorf("%q got its first ping after %v", who, time.Since(began))
 		}
 		c.talk("", "$")
-		if log := audit.String(); !strings.Contains(log, "needs the role publish") || !strings.Contains(log, string(errExpired)) {
+		if log := audit.String(); !strings.Contains(log, string(errExpired)) {
 			t.Errorf("the audit log lacks a denial:\n%s", log)
 		}
 	})

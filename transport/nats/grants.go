@@ -1,8 +1,10 @@
 package nats
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"floe/topics/access"
@@ -38,8 +40,7 @@ func (c *conn) checkReply(reply []byte) (replyTo []byte, ok bool) {
 // checkDestination is the part of checkPublish that concerns the message's own subject.
 func (c *conn) checkDestination(subject []byte) (to []byte, ok bool) {
 	if !c.mayPublish.Load() {
-		c.server.logDenied(c.tcp, "publishing needs the role publish")
-		c.reply(roleViolation(string(subject)))
+		c.deny(c.roleDenial(string(subject)), roleViolation(string(subject)))
 		return nil, false
 	}
 	// An answer to a request starts with an underscore, and may have to be translated.
@@ -52,6 +53,13 @@ func (c *conn) checkDestination(subject []byte) (to []byte, ok bool) {
 		return nil, false
 	}
 	return to, true
+}
+
+// roleDenial is the error to report for a client whose role may not publish.
+func (c *conn) roleDenial(subject string) error {
+	d := c.applied.Load()
+	denial := &access.Denial{Who: cmp.Or(d.Client.Name, access.Anonymous), Action: access.Publish, What: subject}
+	return fmt.Errorf("%w: it has the role %s, and publishing needs the role publish", denial, d.Role)
 }
 
 // roleViolation is the violation of a client whose role may not publish. A reply's subject would not tell a service
@@ -69,6 +77,15 @@ func subscriptionViolation(pattern, group string) string {
 		return violation("Subscription to", pattern)
 	}
 	return violation(fmt.Sprintf("Subscription to %q using queue", pattern), group)
+}
+
+// suspensionNotice announces that a subscription receives nothing for now. Its name must not be in quotes: nats.js would
+// forget the subscription without an UNSUB, and discard its messages once it resumes. With another beginning than
+// "Permissions Violation", nats.go would close the connection permanently.
+func suspensionNotice(subscription string) string {
+	quoted := strconv.Quote(subscription)
+	escaped := quoted[1 : len(quoted)-1]
+	return protocolError("Permissions Violation for Subscription to " + escaped + ": suspended until a grant permits it").line()
 }
 
 // violation returns the -ERR line for a denied operation, in nats-server's words. Clients keep the connection.

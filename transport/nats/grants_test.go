@@ -26,7 +26,7 @@ import (
 var withEmptyGrant = map[string][2]string{
 	"PUB":     {"PUB a 0\r\n", `-ERR 'Permissions Violation for Publish to "a"'`},
 	"HPUB":    {"HPUB a 12 12\r\nNATS/1.0\r\n\r\n", `-ERR 'Permissions Violation for Publish to "a"'`},
-	"SUB":     {"SUB _INBOX.a.* 1", `-ERR 'Permissions Violation for Subscription to "_INBOX.a.*"'`},
+	"SUB":     {"SUB _INBOX.> 1", `-ERR 'Permissions Violation for Subscription to "_INBOX.>"'`},
 	"UNSUB":   {"UNSUB 1"},
 	"PING":    {"PING", "PONG"},
 	"PONG":    {"PONG"},

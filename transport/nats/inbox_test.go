@@ -86,7 +86,7 @@ func TestOtherNodesKnowOnlyThePermittedPartOfAPattern(t *testing.T) {
 		b.talk("", "MSG b.x 1 0||MSG b.y 1 0||")
 		a.talk("SUB _INBOX.a 1|PUB a.y _INBOX.a 0||", "HMSG _INBOX.a 1 35 35|NATS/1.0 503|Nats-Subject: a.y|||")
 		c.n2.as("b", "", "a.>")
-		b.talk("", `-ERR 'Permissions Violation for Subscription to "b.q" using queue "w"'|`)
+		b.talk("", `-ERR 'Permissions Violation for Subscription to b.q w: suspended until a grant permits it'|`)
 		time.Sleep(time.Second)
 		a.talk("PUB a.y 0||PUB b.y _INBOX.a 0||", "HMSG _INBOX.a 1 35 35|NATS/1.0 503|")
 		b.talk("", "MSG a.y 1 0||")

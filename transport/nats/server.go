@@ -62,7 +62,7 @@ type Config struct {
 	MaxPayload  int
 	SendTimeout time.Duration
 	Log, Audit  hclog.Logger
-	// Denied, if set, is told of each operation that a grant denies.
+	// Denied, if set, is told of each operation that a grant or a role denies.
 	Denied func(peer string, denial error)
 	// Standing decides whether the node keeps its clients. Otherwise they are disconnected, and use another node.
 	Standing standing.Source

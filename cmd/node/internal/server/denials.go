@@ -21,7 +21,7 @@ type denials struct {
 func newDenials(audit hclog.Logger) *denials {
 	return &denials{audit: audit, counts: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "floe_access_denied_total",
-		Help: "Requests, events and messages that a grant denied, by the missing permission.",
+		Help: "Requests, events and messages that a grant or a NATS client's role denied, by the missing permission.",
 	}, []string{"protocol", "permission"})}
 }
 
@@ -40,7 +40,7 @@ func (d *denials) of(protocol string) func(peer string, denial error) {
 		const message = "denied by a grant"
 		if withheld, ok := d.logged.May(message, protocol+" "+denial.Who, time.Now()); ok {
 			d.audit.Warn(message, "from", protocol+" "+peer, "principal", denial.Who, "permission", denial.Action,
-				"on", denial.What, "unreported_before", withheld)
+				"on", denial.What, "unreported_before", withheld, "reason", err)
 		}
 	}
 }
