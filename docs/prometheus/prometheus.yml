@@ -1,5 +1,6 @@
 # Prometheus for a floe cluster of three nodes: put their addresses in. Where HTTP speaks TLS, give the nodes a listener
 # without (floe start --metrics HOST:PORT --allow-from CIDR), or say `scheme: https` and `tls_config: {ca_file: ca.crt}`.
+# If a node sets `listeners`, add "metrics" to that list, or --metrics opens nothing.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
