@@ -34,6 +34,8 @@ func TestPrometheusAlertsOnEachHarmUntilItsRemedy(t *testing.T) {
 		"far site down":     farSiteStaysDown,
 		"recreated target":  linkTargetIsRecreated,
 		"denied publisher":  grantOmitsPublishersTopic,
+		"removed group":     onlyGroupIsRemoved,
+		"wrong token":       publisherHasWorkersToken,
 		"crash loop":        nodeKeepsCrashing,
 		"evicted node":      nodeAndItsTargetVanish,
 		"slow reader":       natsReaderFallsBehind,

@@ -21,6 +21,8 @@ func TestPrometheusStaysQuietDuringRoutineWork(t *testing.T) {
 		"far restart":     farSiteRestarts,
 		"redeployment":    subscriberIsRedeployed,
 		"readers exit":    readersExitInBurst,
+		"renewed node":    nodeCertificateIsRenewed,
+		"silent node":     nodeOfServiceFallsSilent,
 		"max age":         eventsExpire,
 		"standby":         routeManagerIsInStandby,
 		"undeployed xApp": xAppIsUndeployed,

@@ -25,7 +25,11 @@ type monitoredSite struct {
 
 // startMonitoredSite returns once Prometheus has scraped every node, without a token.
 func startMonitoredSite(t *testing.T, nodes int, flags ...string) *monitoredSite {
-	c := floetest.StartCluster(t, nodes, flags...)
+	return monitor(t, floetest.StartCluster(t, nodes, flags...))
+}
+
+// monitor is like startMonitoredSite for a cluster that runs already.
+func monitor(t *testing.T, c *floetest.Cluster) *monitoredSite {
 	s := &monitoredSite{Cluster: c, t: t, first: c.Nodes[0], subscriberIP: floetest.NewIP(t)}
 	token := filepath.Join(t.TempDir(), "root.token")
 	s.first.Must("token", "add", "root", "--role", "cluster", "--out", token)
