@@ -1,13 +1,16 @@
 package ice
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/scripts/peers"
+	"floe/transport/http/api"
 )
 
 // withBothManagers lets icestormadmin address the topics of a real IceStorm (Storm/NAME) and of floe (IceStorm/NAME).
@@ -75,6 +78,27 @@ func TestLinksWithIceStormSurviveRestarts(t *testing.T) {
 	s = withBothManagers(harness.Service(n), storm)
 	admin(t, s, "unlink IceStorm/out Storm/in; link IceStorm/out Storm/in 2")
 	both("IceStorm at other ports, link made again")
+}
+
+func TestLinkToADestroyedTopicOfIceStormIsRemovedAfterTheDiscardInterval(t *testing.T) {
+	t.Parallel()
+	const interval = 2 * time.Second
+	n := floetest.StartNode(t, "n1", "--discard-interval", interval.String())
+	s := withBothManagers(harness.Service(n), peers.IceStorm(t, "--instance", "Storm"))
+	admin(t, s, "create IceStorm/out Storm/in; link IceStorm/out Storm/in; destroy Storm/in")
+	took := harness.Duration(func() {
+		n.Must("pub", "out", "hello")
+		floetest.Eventually(t, floetest.Patience, func() error {
+			links, err := harness.LocalList[api.Link](n, "/v1/links")
+			if len(links) > 0 {
+				return errors.New("the link still exists")
+			}
+			return err
+		})
+	})
+	if took < interval {
+		t.Errorf("the link was removed after %v, want at least %v", took, interval)
+	}
 }
 
 // Linking to a remote topic that returns no link proxy fails and leaves no state behind.

@@ -59,6 +59,9 @@ type Config struct {
 	// reading, without acknowledging data, or without sending a reply that is due. A subscriber may take longer to read
 	// or reply while its process is alive. The default is 60s.
 	SendTimeout time.Duration
+	// DiscardInterval is how long the topic of an IceStorm must be missing before a link to it is removed. With 0, the
+	// second such reply in a row removes it.
+	DiscardInterval time.Duration
 	// Timeouts replace SendTimeout in particular cases.
 	Timeouts Timeouts
 	// RepliedElsewhere, if set, reports whether the process of a proxy has replied to another node within the given time,

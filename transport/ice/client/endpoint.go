@@ -34,6 +34,8 @@ func (a address) datagram() bool { return a.kind == proto.EndpointUDP }
 
 func (a address) secure() bool { return a.kind == proto.EndpointSSL || a.kind == proto.EndpointWSS }
 
+func (a address) plain() bool { return !a.secure() }
+
 // Selection holds Ice's settings for choosing endpoints. The zero value tries all of them in random order.
 type Selection struct {
 	// SecureOnly uses only ssl and wss endpoints; PreferSecure tries them first.
@@ -67,7 +69,7 @@ func (s Selection) usable(p *proto.Proxy) ([]address, error) {
 	}
 	if s.PreferSecure {
 		plain := slices.DeleteFunc(slices.Clone(list), address.secure)
-		list = append(slices.DeleteFunc(list, func(a address) bool { return !a.secure() }), plain...)
+		list = append(slices.DeleteFunc(list, address.plain), plain...)
 	}
 	return list, nil
 }

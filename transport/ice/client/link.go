@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"floe/topics"
@@ -51,7 +52,8 @@ type link struct {
 	preferred string
 	// unregistered is when the locator first reported the topic as not registered, or zero.
 	unregistered time.Time
-	missing      int           // number of consecutive ObjectNotExist replies
+	// missingSince is when the current series of ObjectNotExist replies began, or zero.
+	missingSince time.Time
 	lastContext  proto.Context // its memory is reused
 }
 
@@ -120,7 +122,8 @@ func (s *link) locateTopic(ctx context.Context) (route, error) {
 	return r, err
 }
 
-// resolveIceStorm calls getLinkProxy on a topic of an IceStorm.
+// resolveIceStorm calls getLinkProxy on a topic of an IceStorm. If the topic's proxy is encrypted, so is the route, unless
+// the target offers only plaintext for events.
 func (s *link) resolveIceStorm(ctx context.Context) (route, error) {
 	d := proto.NewDecoder(s.remote.Proxy, proto.Encoding11)
 	topic := d.Proxy()
@@ -131,31 +134,46 @@ func (s *link) resolveIceStorm(ctx context.Context) (route, error) {
 	if err != nil {
 		return route{}, s.classifyLookup(err)
 	}
-	return s.client.route(ctx, &p, 0, failFast)
+	r, err := s.client.route(ctx, &p, 0, failFast)
+	if alwaysEncrypted(&topic) && slices.ContainsFunc(r.addresses, address.secure) {
+		r.addresses = slices.DeleteFunc(r.addresses, address.plain)
+	}
+	return r, err
+}
+
+// alwaysEncrypted reports whether p permits only ssl and wss connections.
+func alwaysEncrypted(p *proto.Proxy) bool {
+	if p.Secure {
+		return true
+	}
+	addresses, err := Selection{}.usable(p)
+	return err == nil && !slices.ContainsFunc(addresses, address.plain)
 }
 
 // classifyLookup wraps an error from getLinkProxy so that classOf can classify it.
 func (s *link) classifyLookup(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var answer *proto.NotExistError
 	if errors.As(err, &answer) && answer.Status == proto.StatusObjectNotExist {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return s.countMissing(err)
+		return s.recordMissing(err)
 	}
+	s.missingSince = time.Time{}
 	if errors.As(err, &answer) || errors.As(err, new(*proto.UnknownError)) {
 		return rejectedError{err}
 	}
 	return err
 }
 
-// countMissing counts an ObjectNotExist reply. Only the second in a row is treated as permanent, because a service that
-// is starting may also send one. The caller holds mu.
-func (s *link) countMissing(err error) error {
-	s.missing++
-	if s.missing > 1 {
+// recordMissing records an ObjectNotExist reply. Such replies are final only once they have lasted for the discard
+// interval, because a server that has restarted may not have its topics yet. The caller holds mu.
+func (s *link) recordMissing(err error) error {
+	if s.missingSince.IsZero() {
+		s.missingSince = time.Now()
+	} else if time.Since(s.missingSince) >= s.client.config.DiscardInterval {
 		return fmt.Errorf("%w: %w", ErrGone, err)
 	}
-	return rejectedError{err}
+	return rejectedError{fmt.Errorf("its target is missing; create the topic there, or the link will be removed: %w", err)}
 }
 
 // LinkProxy calls getLinkProxy on topic. A null result is an error.

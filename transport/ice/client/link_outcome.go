@@ -63,7 +63,7 @@ func (s *link) handleReply(a *attempt, r *proto.Reply, offered int, b *delivery.
 	switch {
 	case accepted:
 		s.learnFrom(a, offered)
-		s.missing = 0
+		s.missingSince = time.Time{}
 		s.probation = max(0, s.probation-1)
 		s.receiver.Done(s.popRequest())
 	case r.Status <= proto.StatusOperationNotExist:
@@ -133,7 +133,7 @@ func (s *link) handleNotExist(r *proto.Reply) {
 	s.detach()
 	err := error(rejectedError{r.Err()})
 	if r.Status == proto.StatusObjectNotExist && s.origin == "" {
-		err = s.countMissing(r.Err())
+		err = s.recordMissing(r.Err())
 	}
 	s.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
 }

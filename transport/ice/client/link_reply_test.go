@@ -1,14 +1,11 @@
 package client
 
 import (
-	"fmt"
-	"slices"
 	"testing"
 	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
-	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
@@ -56,23 +53,6 @@ func TestConnectionThatFallsSilentAfterARefusalIsReplaced(t *testing.T) {
 		f.wantAll(2)
 		wantEqual(t, len(f.conns), 2)
 	})
-}
-
-func TestLinkToIceStormIsRemovedOnlyIfTwoForwardsInARowFindNoObject(t *testing.T) {
-	for inARow, links := range map[int]int{1: 1, 2: 0} {
-		overOcean(t, fmt.Sprint(inARow), func(t *testing.T, f *farNode) {
-			f.with(func() { f.serial = true })
-			st := newFixture(t, Config{}, delivery.Config{})
-			proxy := proto.AppendProxy(nil, new(proxyTo(proto.Twoway, f.endpoint)), proto.Encoding11)
-			st.group.linkTo(topics.Remote{Identity: otherCluster.Identity, Proxy: proxy})
-			for i := range 2 {
-				f.with(func() { f.refusals = slices.Repeat([]proto.Status{proto.StatusObjectNotExist}, inARow) })
-				st.stream(i, i+1, 10, time.Minute)
-			}
-			wantEqual(t, len(st.group.View().Graph.Topic("a").Links), links)
-			f.with(func() { wantEqual(t, len(f.got), 2*links) })
-		})
-	}
 }
 
 func TestOnlyUnansweredRequestIsRepeatedOnceAfterARestart(t *testing.T) {

@@ -46,7 +46,7 @@ func (n *Node) makeDelivery() error {
 		Log: n.log.Named("delivery"), Locator: locator, Clusters: remote, PeerPorts: remote,
 		Locate: remote.locate, Entrances: remote, LastReceiver: n.federation.LastReceiver,
 		Origin: n.cluster.ID(), Heartbeat: o.IceHeartbeat, RepliedElsewhere: n.repliedElsewhere, Confirm: askVoters(n.cluster),
-		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval,
+		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval, DiscardInterval: o.DiscardInterval,
 		MessageSizeMax: o.MessageSizeMax, Timeouts: o.IceService.Timeouts, Discovery: n.newDiscovery(),
 		LinkMessageSizeMax: o.LinkMessageSizeMax, QueueMemory: int(memory),
 	})

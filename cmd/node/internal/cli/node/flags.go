@@ -151,7 +151,7 @@ func deliverySettings(c *server.Config) []setting {
 		{name: "flush-interval", to: &c.FlushInterval, value: flagvalue.Duration(time.Second),
 			help: "flush period for batch subscribers"},
 		{name: "discard-interval", to: &c.DiscardInterval, value: flagvalue.Duration(time.Minute),
-			help: "failures of a subscriber within this time count as one retry"},
+			help: "failures of a subscriber within this time count as one retry; a linked IceStorm may lack its topic for as long"},
 		{name: "send-timeout", to: &c.SendTimeout, value: flagvalue.Duration(time.Minute),
 			help: "how long a send to a subscriber may stall"},
 		{name: "queue-memory", to: &c.QueueMemory, value: flagvalue.OrWord(flagvalue.Size("auto", 1<<20), "auto"),
