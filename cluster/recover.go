@@ -68,6 +68,8 @@ type Recovery struct {
 	// is used.
 	Members []RecoveredMember `json:"members"`
 	Gone    []string          `json:"gone"`
+	// NonVoters are the ids of the members that stay non-voters. The first member always votes.
+	NonVoters []string `json:"non_voters,omitempty"`
 	// Last and Term identify the last log entry. LastTime is when its leader appended it (RFC 3339), or "" if it is
 	// only in a snapshot. Committed is the last index known to be committed; later entries may never have been
 	// acknowledged.
@@ -200,6 +202,12 @@ func (r *Recovery) checkMembers() error {
 		return refused(rpc.CodeInvalid, "%s is the data of node %s, which is not in the member list", r.Dir, r.Node)
 	}
 	r.Voters = servers.Voters()
+	for _, id := range kept[1:] {
+		record, _ := view.Member(id)
+		if record.NonVoter {
+			r.NonVoters = append(r.NonVoters, id)
+		}
+	}
 	for _, id := range kept {
 		servers = servers.Without(id)
 	}
@@ -222,7 +230,8 @@ func (r *Recovery) members(incarnation uint64) []fsm.Member {
 	var all []fsm.Member
 	for _, m := range r.Members {
 		record, _ := r.data.State.View().Member(m.ID)
-		record.ID, record.NonVoter = m.ID, false
+		record.ID = m.ID
+		record.NonVoter = slices.Contains(r.NonVoters, m.ID)
 		record.Addresses = maps.Collect(maps.All(record.Addresses)) // a copy that is never nil
 		record.Addresses["peer"] = []string{m.Address}
 		if m.ID == r.Node {
@@ -236,7 +245,8 @@ func (r *Recovery) members(incarnation uint64) []fsm.Member {
 
 // Recover makes the node part of a new generation of its cluster that consists of Members only. It returns the path of
 // a backup of the data directory. The first member keeps its complete log and is the only voter. Any other member is
-// emptied, because the survivors' logs may conflict; it then catches up and is promoted like a joining node.
+// emptied, because the survivors' logs may conflict; it then catches up like a joining node, and is promoted unless it
+// is one of NonVoters.
 //
 // If Recover is interrupted, the node refuses to start until it has been run again.
 func (r *Recovery) Recover(now time.Time) (saved string, err error) {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
+	"floe/fsm"
 	"floe/scripts/floetest/needs"
 )
 
@@ -451,5 +453,41 @@ func TestRecoveryDeletesOlderSnapshots(t *testing.T) {
 		if err := n.TryStart(); !refusedForDamage(err, n.Config.DataDir) {
 			t.Errorf("TryStart = %v, want a refusal to start", err)
 		}
+	})
+}
+
+func TestRecoveryKeepsNonVotersExceptForTheFirstMember(t *testing.T) {
+	needs.Time(t)
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		nonVoter := func(cfg *cluster.Config) { cfg.NonVoter = true }
+		first, host, voter := c.Add(nonVoter), c.Add(nonVoter), c.Nodes[0]
+		c.WaitReady()
+		mustPropose(t, voter, create("before"))
+		waitTopics(c, 1)
+		clustertest.Kill(c.Nodes...)
+
+		survivors := []*clustertest.Node{first, host, voter}
+		var list []string
+		for _, n := range survivors {
+			list = append(list, n.Name+"="+n.Address)
+		}
+		for _, n := range survivors {
+			r := recoverNode(t, n, strings.Join(list, ","))
+			if !slices.Equal(r.NonVoters, []string{host.Name}) {
+				t.Errorf("non-voters at %s = %v, want %s", n.Name, r.NonVoters, host.Name)
+			}
+			n.Start()
+		}
+		c.WaitReady()
+		time.Sleep(30 * time.Second) // for any promotion
+		for _, n := range survivors {
+			want := fsm.Server{ID: n.Name, Voter: n != host}
+			if servers := first.View().Servers; !slices.Contains(servers, want) {
+				t.Errorf("servers = %+v, want %+v among them", servers, want)
+			}
+		}
+		mustPropose(t, host, create("after"))
+		waitTopics(c, 2)
 	})
 }

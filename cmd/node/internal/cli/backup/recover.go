@@ -189,14 +189,21 @@ func printRecovery(s *command.Session, r *cluster.Recovery) {
 	s.Linef("")
 	printLoss(s, r)
 	s.Linef("")
-	var list, others []string
+	var voters, nonVoters, others []string
 	for _, m := range r.Members {
-		list = append(list, m.ID+" at "+m.Address)
+		if slices.Contains(r.NonVoters, m.ID) {
+			nonVoters = append(nonVoters, m.ID+" at "+m.Address)
+		} else {
+			voters = append(voters, m.ID+" at "+m.Address)
+		}
 		if m.ID != r.Node {
 			others = append(others, m.ID)
 		}
 	}
-	s.Linef("voters will be %s", strings.Join(list, ", "))
+	s.Linef("voters will be %s", strings.Join(voters, ", "))
+	if len(nonVoters) > 0 {
+		s.Linef("non-voters remain %s", strings.Join(nonVoters, ", "))
+	}
 	if len(others) > 0 {
 		s.Linef("only the data of %s is kept, as it is listed first; "+
 			"it leads alone until the others have replicated it", r.Members[0].ID)

@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"floe/cluster"
 	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
 	"floe/transport/http/backup"
 )
@@ -65,4 +67,16 @@ func TestRecoveryWarnsOfLostChangesUnreachableVotersAndRevivedAccess(t *testing.
 
 	must(t, os.WriteFile(filepath.Join(data, server.RevocationFile), nil, 0o600))
 	wantOutput(t, 1, map[string]bool{unreachable: true, revoked: true, revived: true}, "recover", "--data", data, "--members", "n1=127.0.0.1:2")
+}
+
+func TestRecoveryPreviewListsNonVotersApart(t *testing.T) {
+	members, err := cluster.ParseMembers("n1=a:1,h1=b:1,n2=c:1")
+	must(t, err)
+	var out strings.Builder
+	s := &command.Session{Process: command.Process{Out: &out}}
+	printRecovery(s, &cluster.Recovery{Node: "n1", Members: members, NonVoters: []string{"h1"}})
+	const want = "\nvoters will be n1 at a:1, n2 at c:1\nnon-voters remain h1 at b:1\n"
+	if !strings.Contains(out.String(), want) {
+		t.Errorf("the preview lacks %q:\n%s", want, &out)
+	}
 }
