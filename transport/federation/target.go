@@ -42,6 +42,8 @@ func (f *Federation) Locate(ctx context.Context, from topics.ID, to topics.Remot
 	a, err := f.queryByID(ctx, to.Cluster, to.Topic)
 	reused := a.Found && a.Name != topics.TopicName(to.Identity) // below cluster version 7, a recovery reuses ids
 	switch {
+	case a.Destroyed && f.hasTopicNamedLike(ctx, to):
+		return nil, recreatedError{f.linkCommand(from, to)}
 	case a.Destroyed:
 		return nil, fmt.Errorf("%w; %s", ErrNoTopic, f.repair(from, to))
 	case reused, errors.Is(err, ErrNoTopic):
@@ -54,8 +56,29 @@ func (f *Federation) Locate(ctx context.Context, from topics.ID, to topics.Remot
 	return a.Proxy, nil
 }
 
+// hasTopicNamedLike reports whether the cluster of a target is known to have a topic with the target's name.
+func (f *Federation) hasTopicNamedLike(ctx context.Context, to topics.Remote) bool {
+	peer, _ := clusterByID(f.config.Group.View(), to.Cluster)
+	_, err := f.TopicOf(ctx, peer, topics.TopicName(to.Identity))
+	return err == nil
+}
+
+// recreatedError is ErrNoTopic for a destroyed target whose name a new topic has.
+type recreatedError struct{ command string }
+
+func (e recreatedError) Unwrap() error { return ErrNoTopic }
+
+func (e recreatedError) Error() string {
+	return fmt.Sprintf("it was destroyed, and was created again; to link to the new topic, run `%s` here", e.command)
+}
+
 // repair returns the advice for a link whose target is missing.
 func (f *Federation) repair(from topics.ID, to topics.Remote) string {
+	return fmt.Sprintf("create the topic and its subscriptions there and run `%s` here", f.linkCommand(from, to))
+}
+
+// linkCommand returns the command that makes a link again, with its cost.
+func (f *Federation) linkCommand(from topics.ID, to topics.Remote) string {
 	g := f.config.Group.View().Graph
 	source, _ := g.Name(from)
 	words := []string{shellWord(source), shellWord(to.Identity.Category) + "/" + shellWord(topics.TopicName(to.Identity))}
@@ -65,5 +88,5 @@ func (f *Federation) repair(from topics.ID, to topics.Remote) string {
 	if slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(strings.TrimPrefix(w, "'"), "-") }) {
 		words = slices.Insert(words, 0, "--")
 	}
-	return fmt.Sprintf("create the topic and its subscriptions there and run `floe link %s` here", strings.Join(words, " "))
+	return "floe link " + strings.Join(words, " ")
 }

@@ -39,6 +39,25 @@ func TestOnlyADestroyedTargetCountsAsGone(t *testing.T) {
 	}
 }
 
+func TestErrorForADestroyedTargetSaysWhetherItWasCreatedAgain(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version7, "e1:1")
+		east.do(fsm.CreateTopic{Name: "c"}, fsm.DestroyTopic{Name: "c"})
+		west.do(fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: new(eastTopic("c", 2)), Cost: 5})
+		f := west.start("w1", plain)
+		wantGone := func(text string) {
+			t.Helper()
+			_, err := f.Locate(t.Context(), 1, eastTopic("c", 2))
+			if !errors.Is(err, federation.ErrNoTopic) || !strings.Contains(err.Error(), text) {
+				t.Errorf("got %v, want ErrNoTopic with %q", err, text)
+			}
+		}
+		wantGone("no such topic")
+		east.do(fsm.CreateTopic{Name: "c"})
+		wantGone("was created again; to link to the new topic, run `floe link a east/c 5`")
+	})
+}
+
 func TestSecondNameIsRefusedForACopyOfACluster(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		west, _ := twoClusters(t, fsm.Version7, "e1:1")
