@@ -2,6 +2,9 @@ package cluster_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -169,4 +172,60 @@ func TestNodeAtADeadVotersAddressDoesNotCountForQuorum(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestJoinReconnectsNodesThatHaveAllMoved(t *testing.T) {
+	changesRaftAddress(t)
+	bubble(t, func(t *testing.T) {
+		const advice = "run `floe join MEMBER --addr "
+		c := clustertest.New(t, 5)
+		c.Add(func(cfg *cluster.Config) { cfg.NonVoter = true })
+		c.WaitReady()
+		mustPropose(t, c.Leader(), create("kept"))
+		waitTopics(c, 1)
+		c.Stop()
+		first, second := c.Nodes[0], c.Nodes[1]
+		first.Start()
+		waitProblem(c, first, "1 of 5 voters")
+		if problems := fmt.Sprint(first.Problems()); strings.Contains(problems, advice) {
+			t.Errorf("a node at its old address reports %s", problems)
+		}
+		first.Stop()
+
+		for _, n := range c.Nodes {
+			n.Restart()
+		}
+		waitProblem(c, first, advice)
+		if _, err := first.Propose(t.Context(), create("refused"), "test"); !strings.Contains(fmt.Sprint(err), advice) {
+			t.Errorf("a change: %v, want the advice to join", err)
+		}
+		wantJoin := func(n, through *clustertest.Node, want error) {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			if err := n.Join(ctx, through.Address, "test"); !errors.Is(err, want) {
+				t.Fatalf("join of %s through %s: %v, want %v", n.Name, through.Name, err, want)
+			}
+		}
+		already := &cluster.Refused{Code: cluster.CodeAlready}
+		wantJoin(first, first, already)
+		stranger := c.Add(func(cfg *cluster.Config) { cfg.Join = nil })
+		c.Wait("another cluster", stranger.Ready)
+		wantJoin(first, stranger, &cluster.Refused{Code: cluster.CodeOtherCluster})
+		stranger.Stop()
+
+		wantJoin(second, first, context.DeadlineExceeded) // two are no majority
+		wantJoin(c.Nodes[2], first, nil)
+		follower := first
+		if first.IsLeader() {
+			follower = second
+		}
+		for _, n := range c.Nodes[3:6] {
+			wantJoin(n, follower, nil)
+		}
+		c.WaitReady()
+		waitTopics(c, 1)
+		time.Sleep(5 * time.Second) // for the new member records
+		wantJoin(second, first, already)
+	})
 }

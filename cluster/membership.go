@@ -23,6 +23,8 @@ import (
 // This node must be in no cluster, have an incomplete join, or be the only node of a cluster that no client has changed.
 // Otherwise Join returns a *[Refused]. If no node responds at the address, it returns an *[Unreachable]. This node's old
 // data is deleted only after the other cluster has accepted it.
+//
+// A member whose cluster has not recorded its new address yet may also join that cluster, which reconnects them.
 func (n *Node) Join(ctx context.Context, address, from string) error {
 	if err := CheckAddress(address); err != nil {
 		return err
@@ -48,6 +50,7 @@ func (n *Node) Join(ctx context.Context, address, from string) error {
 func (n *Node) beginJoin(ctx context.Context, address, from string) error {
 	state := n.life.State()
 	if state.RunsRaft() {
+		moved := n.hasMoved() // the hello may lead to an update of the record
 		other, err := n.peers.HelloAt(ctx, address, n.self.PollTimeout+time.Second)
 		if err != nil {
 			return joinError(address, err)
@@ -55,6 +58,10 @@ func (n *Node) beginJoin(ctx context.Context, address, from string) error {
 		if state == lifecycle.Joining && other.Cluster == n.life.Cluster() {
 			// The leader may have added this incarnation, and would then refuse a new one as a duplicate.
 			n.joiner.Resume(address, from)
+			return nil
+		}
+		if moved && other.Cluster == n.life.Cluster() && other.ID != n.ID() {
+			n.peers.Probe(ctx, []string{address}, nil) // records the addresses that the other node knows
 			return nil
 		}
 		if err := n.checkMayJoin(state, address, other); err != nil {
@@ -80,6 +87,12 @@ func (n *Node) beginJoin(ctx context.Context, address, from string) error {
 		ri.requestStop()
 	}
 	return n.joiner.Enter(ctx, accepted)
+}
+
+// hasMoved reports whether this node's peer address differs from the one in its member record.
+func (n *Node) hasMoved() bool {
+	record, known := n.state.View().Member(n.ID())
+	return known && record.Address("peer") != n.self.Address
 }
 
 // checkMayJoin refuses to join the cluster of the node at address if this node, which runs Raft, would lose data.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -136,8 +137,20 @@ func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
 		return &NoQuorum{LastLeader: last, Reason: n.describeJoin()}
 	} else if err := membership.CheckBootstrapped(n.state.View()); err != nil {
 		return &NoQuorum{LastLeader: last, Reason: err.Error()}
+	} else {
+		q.Reason = n.adviseAfterMove(q)
 	}
 	return q
+}
+
+// adviseAfterMove returns the remedy for a node that has moved and finds no majority, and "" for any other. If all nodes
+// have moved, none knows where the others are.
+func (n *Node) adviseAfterMove(q *NoQuorum) string {
+	if 2*q.Reachable > q.Voters || !n.hasMoved() {
+		return ""
+	}
+	return fmt.Sprintf("but node %s has a new address: if the others run at new ones too, run `floe join MEMBER --addr %s` "+
+		"instead, with the peer address of one of them", n.ID(), cmp.Or(n.memberRecord().Address("http"), "ADDRESS"))
 }
 
 // reachesMajority reports whether a majority of the voters responds. On a busy link a hello may time out, so recent
@@ -178,6 +191,7 @@ func (n *Node) reportNoLeader(hellos []discovery.Hello, raftUptime time.Duration
 			q.Reachable++
 		}
 	}
+	q.Reason = n.adviseAfterMove(&q)
 	n.problems.Set("leader", "no leader: "+q.detail()+
 		"; changes are refused until one is elected, but events and messages still flow")
 }

@@ -43,7 +43,8 @@ the reason. Without ID, check every node that --addr lists; this needs no token.
 			Long: `Join the node at --addr to the cluster with the peer address HOST[:PORT]; the default
 port is 7400. If --addr lists several nodes, ID selects one. The node must have left
 or been removed from its cluster, or be a single-node cluster without changes. The
-command also repeats a join that did not complete.`,
+command also repeats a join that did not complete, and reconnects a member to its
+cluster after all nodes have moved.`,
 			Flags:   joinTokenFlag,
 			Example: "floe join 10.0.0.1:7400",
 			Run:     runJoin},
