@@ -158,9 +158,10 @@ func (h *Hub) downLinks() (problems finding.List) {
 	if h.failing.Load() == 0 {
 		return nil
 	}
+	graph := h.config.Group.View().Graph
 	for _, r := range h.receivers() {
 		if r.link {
-			problems = r.appendIfDown(problems)
+			problems = r.appendIfDown(problems, graph)
 		}
 	}
 	sortByText(problems)
@@ -168,7 +169,7 @@ func (h *Hub) downLinks() (problems finding.List) {
 }
 
 // appendIfDown appends a description of the link's outage, if it is in one.
-func (r *Receiver) appendIfDown(problems finding.List) finding.List {
+func (r *Receiver) appendIfDown(problems finding.List, graph *topics.Graph) finding.List {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.failures.failing() {
@@ -176,6 +177,7 @@ func (r *Receiver) appendIfDown(problems finding.List) finding.List {
 	}
 	text := fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
 		r.name, linkName(r.id), r.failures.down.UTC().Format(time.RFC3339), r.failures.last.failure.Err)
+	text += moveAdvice(r.name, graph.FindLink(r.name, r.id))
 	return append(problems, finding.Finding{Code: finding.DeliveryStuck, Topic: r.name, Text: text})
 }
 

@@ -42,16 +42,24 @@ func (m *removals) release(t *Topic) {
 	}
 }
 
-// follow closes the receivers whose removal the view proves, and replaces those whose subscription was taken over.
+// follow closes the receivers whose removal the view proves, and replaces those whose subscription was taken over or
+// whose link has another address.
 func (m *removals) follow(v *fsm.View) {
 	if m.graph == v.Graph && m.index == v.Index && m.cluster == v.ClusterID {
 		return
 	}
-	var takenOver []*Topic
+	var takenOver, moved []*Topic
 	v.Graph.Compare(m.graph, func(id topics.ID) {
 		for _, t := range m.handles[id] {
-			if m.compare(t, v.Graph) {
+			changed := m.compare(t, v.Graph)
+			if changed == nil {
+				continue
+			}
+			if slices.ContainsFunc(changed.Subscriptions, t.wasTakenOver) {
 				takenOver = append(takenOver, t)
+			}
+			if slices.ContainsFunc(changed.Links, t.hasMoved) {
+				moved = append(moved, t)
 			}
 		}
 	})
@@ -65,14 +73,17 @@ func (m *removals) follow(v *fsm.View) {
 	for _, t := range takenOver {
 		t.subscribers(v, v.Graph.ByID(t.id))
 	}
+	for _, t := range moved {
+		t.moveLinks(v)
+	}
 	if len(m.missing) == 0 { // a map never shrinks, and iterating over it visits all its slots
 		m.missing = map[*Receiver]*Topic{}
 	}
 }
 
-// compare notes which receivers of a topic the next graph lacks, and deletes the counters of removed links. It reports
-// whether a subscription with a receiver was taken over.
-func (m *removals) compare(t *Topic, next *topics.Graph) (takenOver bool) {
+// compare notes which receivers of a topic the next graph lacks, and deletes the counters of removed links. It returns
+// the part of the topic that differs in the next graph, or nil.
+func (m *removals) compare(t *Topic, next *topics.Graph) *topics.Topic {
 	was, is := next.Difference(m.graph, t.name)
 	present := t.serialsIn(is)
 	for serial := range t.serialsIn(was) {
@@ -89,10 +100,35 @@ func (m *removals) compare(t *Topic, next *topics.Graph) (takenOver bool) {
 		}
 	}
 	m.release(t)
-	return present != nil && slices.ContainsFunc(is.Subscriptions, func(s topics.Subscription) bool {
-		r := t.receivers[s.Serial]
-		return r != nil && !r.serves(&s)
-	})
+	if present == nil {
+		return nil
+	}
+	return is
+}
+
+// wasTakenOver reports whether a subscription has a receiver that no longer serves it.
+func (t *Topic) wasTakenOver(s topics.Subscription) bool {
+	r := t.receivers[s.Serial]
+	return r != nil && !r.serves(&s)
+}
+
+// hasMoved reports whether a link has a receiver that sends to an earlier address.
+func (t *Topic) hasMoved(l topics.Link) bool {
+	r := t.receivers[l.Serial]
+	return r != nil && r.link && l.Remote != nil && !sameTarget(r.remote, l.Remote)
+}
+
+// moveLinks replaces the receivers of the links that have moved, so that their backlogs need not wait for a new event.
+func (t *Topic) moveLinks(v *fsm.View) {
+	if t.hub.suspended {
+		return
+	}
+	g := v.Graph.ByID(t.id)
+	for i, l := range g.Links {
+		if t.hasMoved(l) {
+			t.externalLink(v, g, &g.Links[i])
+		}
+	}
 }
 
 // serialsIn returns the serials of g's subscriptions and links, and for each whether it needs a receiver. There are

@@ -1,0 +1,35 @@
+package delivery
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"floe/topics"
+	"floe/transport/internal/icelink"
+)
+
+// moveAdvice returns the clause that tells how to give a link to another Ice server a new address. It is "" for other
+// links, whose errors contain their remedies. l may be nil.
+func moveAdvice(from string, l *topics.Link) string {
+	if l == nil || !icelink.Is(l.Remote) {
+		return ""
+	}
+	to := l.Remote.Identity.Category + "/" + topics.TopicName(l.Remote.Identity)
+	args := fmt.Sprintf("%s %s %d", shellWord(from), shellWord(to), l.Cost)
+	flags := "--replace --at " + quoteForShell(icelink.Template(l.Remote))
+	command := args + " " + flags
+	if strings.HasPrefix(from, "-") || strings.HasPrefix(to, "-") {
+		command = flags + " -- " + args
+	}
+	return "; if that server has moved, run `floe link " + command + "`, which keeps the backlog"
+}
+
+var plainWord = regexp.MustCompile(`^[\w.,:/-]+$`)
+
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return quoteForShell(text)
+}

@@ -1,0 +1,61 @@
+package delivery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/virtual"
+	"floe/topics"
+)
+
+func TestMovedLinkSendsItsBacklogWithoutANewEvent(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := retryForeverGroup()
+		run := startRun(t, g, syncedConfig(t), "topic.x")
+		id := topics.Identity{Name: "topic.x"}
+		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: id, Proxy: []byte("one")}})
+		want := run.publish(0, 10)
+		time.Sleep(2 * time.Second)
+		old := linkReceiver(run.Hub)
+		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: id, Proxy: []byte("two")}, Replace: true})
+		time.Sleep(2 * time.Second)
+		if linkReceiver(run.Hub) == old {
+			t.Fatal("the link still has the receiver for its old address")
+		}
+		run.opener.setFail("topic.x", nil)
+		run.expect(t, "topic.x", want)
+	})
+}
+
+func TestIceLinkThatIsDownNamesTheCommandThatMovesIt(t *testing.T) {
+	for _, c := range []struct{ instance, cluster, want string }{
+		{instance: "Old", want: "floe link a Old/x -7 --replace --at 'tcp -h HOST -p PORT'"},
+		{instance: "-it's", want: `floe link --replace --at 'tcp -h HOST -p PORT' -- a '-it'\''s/x' -7`},
+		{instance: "west", cluster: "id"},
+	} {
+		virtual.Test(t, func(t *testing.T) {
+			g := retryForeverGroup()
+			run := startRun(t, g, syncedConfig(t), "topic.x")
+			target := &topics.Remote{Identity: topics.Identity{Name: "topic.x", Category: c.instance}, Cluster: c.cluster}
+			g.Commit(fsm.Link{From: "a", Remote: target, Cost: 5})
+			run.publish(0, 1)
+			time.Sleep(2 * time.Second)
+			g.Commit(fsm.Link{From: "a", Remote: target, Cost: -7, Replace: true})
+			status := fmt.Sprint(run.Findings())
+			_, command, _ := strings.Cut(status, "`")
+			command, _, _ = strings.Cut(command, "`")
+			if !strings.Contains(status, "is down") || command != c.want {
+				t.Errorf("want the command %q in %s", c.want, status)
+			}
+		})
+	}
+}
+
+func linkReceiver(h *Hub) *Receiver {
+	all := h.receivers()
+	return all[slices.IndexFunc(all, func(r *Receiver) bool { return r.link })]
+}
