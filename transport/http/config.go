@@ -15,6 +15,7 @@ import (
 	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/ice/proto"
 	"floe/transport/internal/failed"
 	"floe/transport/standing"
 )
@@ -133,6 +134,9 @@ type Config struct {
 	OldManager func(now *derive.Facts, texts []string) (OldManager, error)
 	// ExportIceStorm converts a state for an IceStorm whose adapters have the given addresses. If nil, exports fail.
 	ExportIceStorm func(ctx context.Context, v *fsm.View, manager, publish string) (api.IceStormExport, error)
+	// FindIceTopic looks up the target of a link that has an address, and reports whether it belongs to this cluster.
+	// If nil, only scripts can make such links.
+	FindIceTopic func(ctx context.Context, topic *proto.Proxy) (local bool, err error)
 	// Figures provides delivery stats. If nil, responses omit them.
 	Figures Figures
 	// Redeliver gives an event that was set aside to one recipient; see [delivery.Topic.Redeliver]. If nil, such events

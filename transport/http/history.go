@@ -13,6 +13,7 @@ import (
 	"floe/transport/http/internal/diff"
 	"floe/transport/http/internal/linktarget"
 	"floe/transport/http/internal/plan"
+	"floe/transport/internal/icelink"
 )
 
 const defaultHistoryLimit = 100
@@ -134,7 +135,7 @@ func graphChanges(v *fsm.View, c *fsm.Change) []api.Change {
 }
 
 func linkChange(v *fsm.View, l *fsm.LinkChange) api.Change {
-	out := api.Change{From: l.From, To: linktarget.Name(v, l.To, l.Target().Remote)}
+	out := api.Change{From: l.From, To: linktarget.Name(v, l.To, l.Target().Remote), At: icelink.Address(l.Target().Remote)}
 	switch {
 	case l.Was == nil:
 		out.Op, out.Cost = "link", l.Is.Cost
@@ -142,6 +143,7 @@ func linkChange(v *fsm.View, l *fsm.LinkChange) api.Change {
 		out.Op, out.Cost = "unlink", l.Was.Cost
 	default:
 		out.Op, out.Cost, out.Was = "cost", l.Is.Cost, l.Was.Cost
+		out.WasAt = icelink.Address(l.Was.Remote)
 	}
 	return out
 }

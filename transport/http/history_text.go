@@ -84,10 +84,13 @@ func stepText(g api.Change) string {
 	}
 	switch g.Op {
 	case "link":
-		return fmt.Sprintf("link %s to %s with cost %d", from, to, g.Cost)
+		return fmt.Sprintf("link %s to %s with cost %d%s", from, to, g.Cost, atText(g.At))
 	case "unlink":
-		return fmt.Sprintf("unlink %s from %s, cost %d", from, to, g.Cost)
+		return fmt.Sprintf("unlink %s from %s, cost %d%s", from, to, g.Cost, atText(g.At))
 	case "cost":
+		if g.At != g.WasAt {
+			return fmt.Sprintf("link %s to %s with cost %d%s, was %d%s", from, to, g.Cost, atText(g.At), g.Was, atText(g.WasAt))
+		}
 		return fmt.Sprintf("cost of %s to %s from %d to %d", from, to, g.Was, g.Cost)
 	case "subscribe":
 		return fmt.Sprintf("subscribe %s to %s", to, from)
@@ -95,6 +98,13 @@ func stepText(g api.Change) string {
 		return fmt.Sprintf("unsubscribe %s from %s", to, from)
 	}
 	return g.Op + " " + from
+}
+
+func atText(address string) string {
+	if address == "" {
+		return ""
+	}
+	return fmt.Sprintf(" at %q", address)
 }
 
 func groupStepText(g api.Change) string {

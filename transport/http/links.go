@@ -17,6 +17,7 @@ import (
 	"floe/transport/http/internal/linktarget"
 	"floe/transport/http/internal/plan"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/icelink"
 )
 
 // linkService serves the links between topics.
@@ -26,6 +27,8 @@ type linkService struct {
 	figures  Figures // may be nil
 	planner  *planner
 	sizeMax  int // this node's message size limit; 0 if unknown
+
+	findIceTopic func(context.Context, *proto.Proxy) (local bool, err error) // may be nil
 }
 
 // list returns links, sorted by source and then by creation. Links that leave the graph include this node's stats.
@@ -72,7 +75,7 @@ func (s *linkService) withEncryption(v *fsm.View, links []api.Link) []api.Link {
 }
 
 func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink) (api.Link, error) {
-	op, err := s.linkOp(ctx, s.replica.View(), req)
+	op, err := s.linkOp(ctx, req)
 	if err != nil {
 		return api.Link{}, err
 	}
@@ -81,6 +84,9 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 	}
 	if req.Messages {
 		return api.Link{From: req.From, To: plan.MessagesName(op.Remote.Messages), Cost: req.Cost, Remote: api.ToMessages}, nil
+	}
+	if icelink.Is(op.Remote) {
+		return plan.LinkValue(s.replica.View(), op.From, topics.Link{Remote: op.Remote, Cost: op.Cost}), nil
 	}
 	to := req.To
 	if req.Cluster != "" {
@@ -135,13 +141,21 @@ func hintUnknownCluster(to string, err error) error {
 		return err
 	}
 	annotated := *refusal
-	annotated.Detail = fmt.Sprintf("no cluster %q is known either; register it with floe clusters add", cluster)
+	annotated.Detail = fmt.Sprintf("no cluster %q is known either; register it with floe clusters add, "+
+		"or give the address of an IceStorm with --at", cluster)
 	return &annotated
 }
 
 // linkOp resolves the target of a requested link: an RMR message type, a local topic or, if no local topic has the
-// name, a topic of another cluster.
-func (s *linkService) linkOp(ctx context.Context, v *fsm.View, req api.NewLink) (fsm.Link, error) {
+// name, a topic of another cluster or Ice server.
+func (s *linkService) linkOp(ctx context.Context, req api.NewLink) (fsm.Link, error) {
+	v, err := s.viewFor(ctx, req)
+	if err != nil {
+		return fsm.Link{}, err
+	}
+	if req.At != "" {
+		return s.iceLinkOp(ctx, v, req)
+	}
 	op := fsm.Link{From: req.From, To: req.To, Cost: req.Cost, Replace: req.Replace}
 	if req.Messages {
 		remote, err := linktarget.Messages(req)
@@ -149,10 +163,16 @@ func (s *linkService) linkOp(ctx context.Context, v *fsm.View, req api.NewLink) 
 		return op, err
 	}
 	cluster, name, other := remoteTarget(v, req)
+	if _, registered := v.Cluster(cluster); cluster != "" && !registered {
+		if target := existingIceTarget(v.VisibleTo(permissionsIn(ctx)), req); target != nil {
+			op.To, op.Remote = "", target
+			return op, nil
+		}
+	}
 	if !other {
 		return op, nil
 	}
-	remote, err := linktarget.Remote(ctx, s.clusters, permissionsIn(ctx), cluster, name)
+	remote, err := s.clusterTarget(ctx, v, op, cluster, name)
 	if err != nil {
 		return op, err
 	}
@@ -164,6 +184,33 @@ func (s *linkService) linkOp(ctx context.Context, v *fsm.View, req api.NewLink) 
 	}
 	op.To, op.Remote = "", &remote
 	return op, nil
+}
+
+// viewFor returns the state in which to resolve req. It is current if the target may be remote, because the op can
+// repeat the target of an existing link, and a stale one would take back a change of its address.
+func (s *linkService) viewFor(ctx context.Context, req api.NewLink) (*fsm.View, error) {
+	v := s.replica.View()
+	if cluster, _, _ := remoteTarget(v, req); cluster == "" && req.At == "" {
+		return v, nil
+	}
+	return s.replica.readAll(ctx)
+}
+
+// clusterTarget looks up a topic of another cluster. If op changes the cost of an existing link, and that cluster does
+// not respond, the link keeps its target.
+func (s *linkService) clusterTarget(ctx context.Context, v *fsm.View, op fsm.Link, cluster, name string) (topics.Remote, error) {
+	old := v.Graph.FindLink(op.From, federation.Identity(cluster, name))
+	exists := old != nil && old.Remote != nil && old.Remote.Cluster != ""
+	if !exists || !op.Replace || op.Cost == old.Cost {
+		return linktarget.Remote(ctx, s.clusters, permissionsIn(ctx), cluster, name)
+	}
+	ctx, cancel := withLookupLimit(ctx)
+	defer cancel()
+	remote, err := linktarget.Remote(ctx, s.clusters, permissionsIn(ctx), cluster, name)
+	if errors.Is(err, federation.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded) {
+		return *old.Remote, nil
+	}
+	return remote, err
 }
 
 // remoteTarget returns the cluster and topic name of a link's target, and whether it is in another floe cluster.
@@ -258,8 +305,7 @@ func linkValues(v *fsm.View, figures statsLookup) []api.Link {
 func topicLinks(out []api.Link, v *fsm.View, t *topics.Topic, figures statsLookup) []api.Link {
 	out = slices.Grow(out, len(t.Links))
 	for _, l := range t.Links {
-		to, remote := LinkName(v, l)
-		link := api.Link{From: t.Name, To: to, Cost: l.Cost, Remote: remote}
+		link := plan.LinkValue(v, t.Name, l)
 		if l.Remote != nil {
 			link.Figures = figures.receiver(t, l.Serial)
 		}

@@ -14,6 +14,9 @@ import (
 func (s *linkService) changeEach(ctx context.Context, r *http.Request, req api.LinkChanges) ([]api.ChangeOutcome, error) {
 	ops, graph := make([]fsm.Op, len(req.Changes)), s.replica.View().Graph
 	for i, c := range req.Changes {
+		if c.At != "" || c.WasAt != "" {
+			return nil, errorf(api.BadRequest, "a batch links only local topics; POST /v1/links takes an address")
+		}
 		switch c.Op {
 		case "link", "cost":
 			ops[i] = fsm.Link{From: c.From, To: c.To, Cost: c.Cost, Replace: c.Op == "cost"}

@@ -12,6 +12,7 @@ import (
 	"floe/routing/derive"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/transport/ice/proto"
 )
 
 // stateFields has a row for each field of the replicated state. The test tries each word on a real state:
@@ -39,7 +40,7 @@ var stateFields = map[string]string{
 	"Link.To":         "snapshot digest restore destroy export visible",
 	"Remote.Cluster":  "snapshot digest restore destroy revert export visible",
 	"Remote.Identity": "snapshot digest restore destroy revert export visible",
-	"Remote.Proxy":    "snapshot digest restore destroy revert visible",
+	"Remote.Proxy":    "snapshot digest restore destroy revert export visible",
 	"Remote.Topic":    "snapshot digest restore destroy revert visible",
 	"Messages.MType":  "snapshot digest restore destroy revert export visible",
 	"Messages.SubID":  "snapshot digest restore destroy revert export visible",
@@ -165,6 +166,8 @@ var stateFields = map[string]string{
 	"Recency.Related":         "snapshot",
 }
 
+var iceTopic = proto.NewProxy(proto.Identity{Name: "topic.x", Category: "Ice"})
+
 // stateContainers lists the fields of the types whose content stateFields has in another form, or as one row.
 var stateContainers = map[string]string{
 	"topics.Graph":       "instance byName byID receiving serial digest links subscriptions part editor",
@@ -244,7 +247,7 @@ func stateCommands() []fsm.Op {
 		fsm.CreateTopic{Name: "c"},
 		fsm.Link{From: "a", To: "b", Cost: 1},
 		fsm.Link{From: "a", To: "b", Cost: 2, Replace: true},
-		fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.x", Category: "Ice"}, Proxy: []byte{1}}},
+		fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity(iceTopic.Identity), Proxy: proto.AppendProxy(nil, &iceTopic, proto.Encoding11)}},
 		fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.y", Category: "East"}, Cluster: "c9", Topic: 4}},
 		fsm.Link{From: "a", Remote: &topics.Remote{Identity: messages.Identity(), Messages: &messages}},
 		fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Keep: time.Hour, MaxAge: time.Hour, Retry: time.Minute, Receipts: true}},

@@ -33,7 +33,7 @@ func (t *topic) link(ctx context.Context, c *server.Call) error {
 		return reason
 	}
 	op := fsm.Link{From: t.Name, Cost: cost}
-	local, err := t.face.isLocal(ctx, &target)
+	local, err := t.face.FindTopic(ctx, &target)
 	if err != nil {
 		return err
 	}
@@ -68,9 +68,9 @@ func missingTarget(target *proto.Proxy, status proto.Status) error {
 	return &proto.NotExistError{Status: status, Identity: target.Identity, Facet: target.Facet, Operation: getLinkProxy}
 }
 
-// isLocal reports whether target is a topic of this cluster. If there is no such topic, it returns the exception for
-// the client.
-func (f *Face) isLocal(ctx context.Context, target *proto.Proxy) (bool, error) {
+// FindTopic looks up the target of a new link, and reports whether it is a topic of this cluster. If there is no such
+// topic, it returns the exception for the client.
+func (f *Face) FindTopic(ctx context.Context, target *proto.Proxy) (local bool, err error) {
 	v := f.group.View()
 	if f.ours(v, target) {
 		return true, f.checkLocal(ctx, target)

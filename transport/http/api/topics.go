@@ -40,6 +40,11 @@ type Link struct {
 	Cost int32  `json:"cost"`
 	// Remote is the type of the target: empty for a local topic, "floe CLUSTER", "icestorm", or [ToMessages].
 	Remote string `json:"remote,omitempty"`
+	// At is the address of a target of the type "icestorm", in the form of NewLink.At.
+	At string `json:"at,omitempty"`
+	// Instance is the instance name with which To begins, for a target of the type "icestorm". It is absent if a script
+	// cannot express the target.
+	Instance string `json:"instance,omitempty"`
 	// Encrypted reports whether the events to another floe cluster are encrypted. It is absent for other links, and
 	// while that is unknown because the other cluster does not respond.
 	Encrypted *bool `json:"encrypted,omitempty"`
@@ -60,15 +65,18 @@ const ToMessages = "rmr"
 type NewLink struct {
 	From string `json:"from"`
 	// To names the target topic. If no local topic has that name and it has the form CLUSTER/NAME, it names a topic of
-	// another floe cluster.
+	// another floe cluster. INSTANCE/NAME names a topic of another Ice server, if At is set or that link exists.
 	To string `json:"to"`
-	// Cluster names the other cluster explicitly; To is then the bare name.
+	// Cluster names the other cluster or instance explicitly; To is then the bare name.
 	Cluster string `json:"cluster,omitempty"`
 	// Messages makes the link convert events to RMR messages. To is then MTYPE or MTYPE/SUBID.
 	Messages bool  `json:"messages,omitempty"`
 	Cost     int32 `json:"cost"`
-	// Replace changes the cost if the link already exists.
+	// Replace changes the cost, and with At the address, if the link already exists. The link keeps its backlog.
 	Replace bool `json:"replace,omitempty"`
+	// At is the address of the Ice server that has the target: a proxy without its identity, such as
+	// "tcp -h HOST -p 10000", "-s:ssl -h HOST -p 10001" or "@ADAPTER". Nodes up to v0.11.0 refuse a request with it.
+	At string `json:"at,omitempty"`
 }
 
 // Subscriber is a subscription or a link of a topic. IceStorm's tools also list links among the subscribers.
@@ -171,6 +179,10 @@ type Change struct {
 	Group string `json:"group,omitempty"`
 	// Prefetch is the prefetch of the group that is added or changed, or 0 for none.
 	Prefetch int `json:"prefetch,omitempty"`
+	// At is the address of a link to another Ice server. Op is cost also if only the address changes.
+	At string `json:"at,omitempty"`
+	// WasAt is the previous address if Op is cost.
+	WasAt string `json:"was_at,omitempty"`
 }
 
 // Cluster is another floe cluster.

@@ -120,9 +120,9 @@ func (c *Client) TopicLinks(ctx context.Context, topic string) ([]api.Link, erro
 	return get[[]api.Link](ctx, c, "/v1/links", url.Values{"topic": {topic}})
 }
 
-// Link creates a link. If l.Replace is set, it changes the cost of an existing link.
+// Link creates a link. If l.Replace is set, it changes the cost of an existing link, and with l.At its address.
 func (c *Client) Link(ctx context.Context, l api.NewLink) (api.Link, error) {
-	if err := checkText(l.From, l.To, l.Cluster); err != nil {
+	if err := checkText(l.From, l.To, l.Cluster, l.At); err != nil {
 		return api.Link{}, err
 	}
 	return change[api.Link](ctx, c, http.MethodPost, "/v1/links", nil, l)

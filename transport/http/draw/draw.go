@@ -13,18 +13,22 @@ import (
 	"floe/transport/http/script"
 )
 
-// Script returns a script that recreates g. Links to an external IceStorm, which it cannot express, become comments.
+// Script returns a script that recreates g. A link to an Ice object that it cannot express becomes a comment.
 func Script(g api.Graph) string {
 	var b strings.Builder
 	for _, t := range g.Topics {
 		fmt.Fprintf(&b, "create %s\n", api.Printable(script.QuoteTopic(t.Name)))
 	}
 	for _, l := range g.Links {
-		if l.Remote == "icestorm" {
+		if l.Remote == "icestorm" && l.Instance == "" {
 			fmt.Fprintf(&b, "/* link %q to %q of an IceStorm, with cost %d */\n", comment(l.From), comment(l.To), l.Cost)
 			continue
 		}
-		fmt.Fprintf(&b, "link %s %s %d\n", api.Printable(script.QuoteTopic(l.From)), api.Printable(target(l)), l.Cost)
+		fmt.Fprintf(&b, "link %s %s %d", api.Printable(script.QuoteTopic(l.From)), api.Printable(target(l)), l.Cost)
+		if l.At != "" {
+			fmt.Fprintf(&b, " --at %q", l.At) // it is printable, so only quotes and backslashes are escaped
+		}
+		b.WriteByte('\n')
 	}
 	return b.String()
 }
@@ -35,6 +39,9 @@ func comment(s string) string { return strings.ReplaceAll(s, "*/", "* /") }
 func target(l api.Link) string {
 	if l.Remote == api.ToMessages {
 		return "--to-messages " + strings.TrimPrefix(l.To, api.ToMessages+":")
+	}
+	if l.Instance != "" {
+		return script.QuoteFar(l.Instance, strings.TrimPrefix(l.To, l.Instance+"/"))
 	}
 	cluster, far := strings.CutPrefix(l.Remote, "floe ")
 	if !far {

@@ -42,21 +42,30 @@ export function createForm(page) {
 // linkForm is a form that links a topic to others.
 export function linkForm(from, page) {
   const said = el('p', { class: 'said', role: 'status' });
+  const address = el('div', { class: 'inline' },
+    el('input', { name: 'at', 'aria-label': 'Address of an IceStorm', autocomplete: 'off', spellcheck: 'false', placeholder: 'For an IceStorm: tcp -h HOST -p PORT' }));
+  address.hidden = true;
   const form = el('form', { class: 'change', id: 'link' },
     el('h3', {}, 'New link from here'),
     el('div', { class: 'inline' },
       el('input', { name: 'to', 'aria-label': 'To', autocomplete: 'off', spellcheck: 'false', placeholder: '[CLUSTER/]TOPIC' }),
       el('label', {}, 'Cost', el('input', { name: 'cost', inputmode: 'numeric', value: '0', autocomplete: 'off' })),
       el('button', {}, 'Link')),
+    address,
     el('label', { class: 'check' }, el('input', { type: 'checkbox', name: 'messages' }), ' to RMR messages, as MTYPE[/SUBID]'),
-    el('label', { class: 'check' }, el('input', { type: 'checkbox', name: 'replace' }), ' change the cost of an existing link'),
+    el('label', { class: 'check' }, el('input', { type: 'checkbox', name: 'replace' }), ' change the cost or address of an existing link'),
     said);
+  form.addEventListener('input', () => {
+    const { to, at } = form.elements;
+    address.hidden = !to.value.includes('/') && !at.value;
+  });
   form.addEventListener('submit', (e) => {
     e.preventDefault();
-    const { to, cost, messages, replace } = form.elements;
+    const { to, at, cost, messages, replace } = form.elements;
     const n = parseCost(cost.value);
     if (n === undefined) return says(said, invalidCost, true);
-    make(said, page, `Linked to “${plain(to.value)}”.`, 'POST', '/v1/links', {}, { from, to: to.value, cost: n, messages: messages.checked, replace: replace.checked });
+    const link = { from, to: to.value, at: at.value || undefined, cost: n, messages: messages.checked, replace: replace.checked };
+    make(said, page, `Linked to “${plain(to.value)}”.`, 'POST', '/v1/links', {}, link);
   });
   return form;
 }

@@ -62,14 +62,15 @@ export function offer(index) {
 // graph are changes of topics and links as lines of a comparison.
 function graph(all) {
   const link = (c) => `“${plain(c.from)}” to “${plain(c.to)}”`;
+  const terms = (cost, at) => `${cost ?? 0}${at ? ` at “${plain(at)}”` : ''}`;
   return all.map((c) => {
     if (c.group) return [c.op === 'unsubscribe' ? 'del' : 'ins', groupLine(c)];
     switch (c.op) {
       case 'create': return ['ins', `+ topic “${plain(c.from)}”`];
       case 'destroy': return ['del', `− topic “${plain(c.from)}”`];
-      case 'link': return ['ins', `+ link ${link(c)}, cost ${c.cost}`];
-      case 'unlink': return ['del', `− link ${link(c)}, cost ${c.cost}`];
-      case 'cost': return ['ins', `+ link ${link(c)}, cost ${c.cost} instead of ${c.was}`];
+      case 'link': return ['ins', `+ link ${link(c)}, cost ${terms(c.cost, c.at)}`];
+      case 'unlink': return ['del', `− link ${link(c)}, cost ${terms(c.cost, c.at)}`];
+      case 'cost': return ['ins', `+ link ${link(c)}, cost ${terms(c.cost, c.at)} instead of ${terms(c.was, c.was_at)}`];
       case 'subscribe': return ['ins', `+ subscriber “${plain(c.to)}” of “${plain(c.from)}”`];
     }
     return ['ins', `${c.op} ${link(c)}`];

@@ -214,6 +214,7 @@ export class Topics {
     return el('div', { class: 'item' },
       el('p', {}, l.remote ? called(l.to) : this.jump(l.to), l.remote ? el('span', { class: 'tag' }, l.remote) : null, ` cost ${l.cost} `,
         el('span', { class: 'rate' }, rate(r.rate)), this.page.editing ? el('button', { type: 'button', class: 'small', 'data-key': `unlink ${l.key} ${l.cost}`, onclick: () => unlink(l, this.page, this.form.said) }, 'Unlink') : null),
+      l.at ? el('p', { class: 'note' }, `at ${plain(l.at)}`) : null,
       el('p', { class: 'note' }, `${whole(r.forwarded || (told?.forwarded ?? 0))} events forwarded`),
       told?.state ? state(told, this.page.status?.node) : null);
   }

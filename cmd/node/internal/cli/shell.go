@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/peterh/liner"
@@ -229,8 +230,8 @@ func (sh *shell) parse(ctx context.Context, c *command.Spec, words []script.Word
 	return call, flags, nil
 }
 
-// topicWord parses argument i as [INSTANCE/]TOPIC. This cluster's own instance name is ignored. Any other refers to
-// another cluster, which is allowed only for the target of a link.
+// topicWord parses argument i as [INSTANCE/]TOPIC. Only the target of a link may be in another cluster or Ice server.
+// This cluster's own instance name is ignored, unless such a server has it too.
 func (sh *shell) topicWord(ctx context.Context, c *command.Spec, call *command.Call, i int) error {
 	instance, name, err := script.TopicWord(call.Args[i])
 	if err != nil {
@@ -241,9 +242,29 @@ func (sh *shell) topicWord(ctx context.Context, c *command.Spec, call *command.C
 			return command.Failure(fmt.Errorf("couldn't find IceStorm service `%s'", instance))
 		}
 		call.Instances[i] = instance
+	} else if instance != "" && i == 1 && c.Name == "link" {
+		remote, err := sh.linksToNamesake(ctx, call, instance+"/"+name)
+		if err != nil {
+			return command.Failure(err)
+		}
+		if remote {
+			call.Instances[i] = instance
+		}
 	}
 	call.Args[i] = name
 	return nil
+}
+
+// linksToNamesake reports whether a link command, whose target has this cluster's instance name, means another server.
+func (sh *shell) linksToNamesake(ctx context.Context, call *command.Call, to string) (bool, error) {
+	if call.Flags.Changed("at") {
+		return true, nil
+	}
+	if !call.Bool("replace") {
+		return false, nil
+	}
+	links, err := sh.session.Client.TopicLinks(ctx, call.Args[0])
+	return slices.ContainsFunc(links, func(l api.Link) bool { return l.To == to && l.Remote == "icestorm" }), err
 }
 
 // instanceName returns the IceStorm instance name, which is the category of this cluster's Ice identities.

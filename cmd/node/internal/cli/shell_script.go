@@ -166,7 +166,7 @@ func (sh *shell) linkChanges(ctx context.Context, lines []scriptLine) (changes [
 		}
 		req, err := graph.LinkRequest(call)
 		mayBeRemote := strings.Contains(req.To, "/") || strings.HasPrefix(req.To, api.ToMessages+":")
-		if err != nil || req.Messages || req.Cluster != "" || mayBeRemote {
+		if err != nil || req.Messages || req.Cluster != "" || req.At != "" || mayBeRemote {
 			break
 		}
 		if req.Replace {

@@ -243,6 +243,11 @@ async function changes(visit) {
   await page.getByRole('button', { name: 'Link', exact: true }).click();
   await holds(page, '#link', 'Linked to “rome”.');
   await holds(page, '#detail', 'cost -7');
+  await page.locator('#link [name=to]').fill('Old/X');
+  await page.locator('#link [name=at]').fill('nonsense');
+  await page.getByRole('button', { name: 'Link', exact: true }).click();
+  await holds(page, '#link', 'is not an address');
+  await page.locator('#link [name=at]').fill('');
   await page.locator('#link [name=to]').fill('paris');
   await page.getByRole('button', { name: 'Link', exact: true }).click();
   await holds(page, '#link', 'Linked to “paris”.');

@@ -31,6 +31,7 @@ func TestDiffHasExactlyTheChangesAndWarningsOfItsFiles(t *testing.T) {
 		want, warning string
 	}{
 		{apitest.Files("g", "link A B 2; link A B 2"), "cost A B 2 1", ""},
+		{apitest.Files("g", "link B east/Y 2"), "cost B east/Y 2 0", ""},
 		{limited(apitest.Files("g", "create B"), "B"), "", ""},
 		{limited(apitest.Files("r", routeOut), "B"), "mse|1000|-1|h:1", "do not limit route files"},
 		{apitest.Files("r", strings.Replace(routeToB, ":B", ":none", 1)), "mse|1000|-1|topic:none", "none"},
@@ -48,7 +49,7 @@ func TestDiffHasExactlyTheChangesAndWarningsOfItsFiles(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"link B A": "link exists", "link B east/Y": "link exists", "policy set a..b --durable": "line 1", "access grant ?": "line 1",
+		"link B A": "link exists", "policy set a..b --durable": "line 1", "access grant ?": "line 1",
 		"clusters add '' h": "expected clusters add", "link A B 1\nlink A B 2": `on line 1"`, "destroy A": `and access"`,
 	} {
 		w.refuses(t, apitest.Files("f", text), want)

@@ -41,7 +41,7 @@ func Check(req api.ApplyFiles, wireError func(error) *api.Error) (Summary, error
 				return Summary{}, l.error(err)
 			}
 		}
-		if l.req.Cluster != "" {
+		if l.req.Cluster != "" && l.req.At == "" {
 			needed = append(needed, l.req.Cluster+"/"+l.req.To)
 		}
 		for _, name := range needed {

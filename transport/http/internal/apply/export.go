@@ -63,20 +63,21 @@ func withoutCount(block string) string { return block[:strings.LastIndexByte(blo
 func exportGraph(v *fsm.View) api.Export {
 	out := api.Export{Index: v.Index}
 	var graph api.Graph
-	external := 0
+	omitted := 0
 	for t := range v.Graph.All() {
 		graph.Topics = append(graph.Topics, api.Topic{Name: t.Name})
 		for _, l := range t.Links {
-			to, remote := plan.LinkName(v, l)
-			if remote == plan.RemoteIceStorm {
-				external++
+			link := plan.LinkValue(v, t.Name, l)
+			if link.Remote == plan.RemoteIceStorm && link.Instance == "" {
+				omitted++
 				continue
 			}
-			graph.Links = append(graph.Links, api.Link{From: t.Name, To: to, Cost: l.Cost, Remote: remote})
+			graph.Links = append(graph.Links, link)
 		}
 	}
-	if external > 0 {
-		out.Warnings = []string{"left out, because scripts cannot express it: " + api.Plural(external, "link") + " to an external IceStorm"}
+	if omitted > 0 {
+		out.Warnings = []string{"left out, because scripts cannot express it: " + api.Plural(omitted, "link") +
+			" to an Ice object without a valid address or an identity of the form INSTANCE/topic.NAME"}
 	}
 	slices.SortFunc(graph.Links, func(a, b api.Link) int {
 		return cmp.Or(strings.Compare(a.From, b.From), strings.Compare(a.To, b.To), strings.Compare(a.Remote, b.Remote))

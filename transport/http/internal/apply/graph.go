@@ -9,8 +9,10 @@ import (
 	"floe/topics/access"
 	"floe/transport/federation"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/diff"
 	"floe/transport/http/internal/linktarget"
 	"floe/transport/http/internal/plan"
+	"floe/transport/internal/icelink"
 )
 
 // graphPlan computes the ops that turn the current graph into the desired one.
@@ -84,7 +86,9 @@ func (g *graphPlan) topic(name string) {
 
 // link plans the creation of a link or a change of its cost or target, unless it already matches.
 func (g *graphPlan) link(req api.NewLink) error {
-	if req.Cluster == g.view.Graph.Instance() {
+	oldIce := g.existingThroughIce(req)
+	throughIce := req.At != "" || oldIce != nil
+	if req.Cluster == g.view.Graph.Instance() && !throughIce {
 		req.Cluster = ""
 	}
 	for _, name := range localTopics(req) {
@@ -95,6 +99,9 @@ func (g *graphPlan) link(req api.NewLink) error {
 			return &topics.Error{Kind: topics.ErrNoTopic, Name: name}
 		}
 		g.topic(name)
+	}
+	if throughIce {
+		return g.iceLink(req, oldIce)
 	}
 	change := api.Change{Op: "link", From: req.From, To: shownAs(req), Cost: req.Cost}
 	op, old := fsm.Link{From: req.From, Cost: req.Cost}, g.existing(req)
@@ -121,6 +128,55 @@ func (g *graphPlan) link(req api.NewLink) error {
 	}
 	g.step(change, op)
 	return err
+}
+
+// existingThroughIce returns the remote link that req would replace, if either of them has an address.
+func (g *graphPlan) existingThroughIce(req api.NewLink) *topics.Link {
+	if req.Cluster == "" {
+		return nil
+	}
+	l := g.view.Graph.FindLink(req.From, icelink.Identity(req.Cluster, req.To))
+	if l == nil || l.Remote == nil {
+		return nil
+	}
+	if req.At == "" && !icelink.Is(l.Remote) {
+		return nil
+	}
+	return l
+}
+
+// iceLink plans a link that has or had the address of another Ice server. old is nil if the link is new.
+func (g *graphPlan) iceLink(req api.NewLink, old *topics.Link) error {
+	target, err := g.iceTarget(req, old)
+	if err != nil {
+		return err
+	}
+	if old != nil {
+		g.kept[old.Serial] = true
+		sameTarget := old.Remote.Cluster == target.Cluster && icelink.Address(old.Remote) == icelink.Address(target)
+		if sameTarget && old.Cost == req.Cost {
+			return nil
+		}
+	}
+	op := fsm.Link{From: req.From, Remote: target, Cost: req.Cost, Replace: old != nil}
+	change := diff.Steps(g.view, op)[0]
+	change.To = shownAs(req) // the view lacks a cluster that the files register
+	g.step(change, op)
+	return nil
+}
+
+// iceTarget returns the target for iceLink. An address is not called, so that files apply while its server is down.
+// Without one, the link leads to the registered cluster of that name, or else keeps its address.
+func (g *graphPlan) iceTarget(req api.NewLink, old *topics.Link) (*topics.Remote, error) {
+	if req.At != "" {
+		return linktarget.Ice(req)
+	}
+	_, registered := g.view.Cluster(req.Cluster)
+	if !registered && g.peers[req.Cluster].ID == "" {
+		return old.Remote, nil
+	}
+	target, err := g.remote(req.Cluster, req.To)
+	return &target, err
 }
 
 // localTopics returns the ends of a link that are topics of this cluster.
@@ -170,8 +226,8 @@ func (g *graphPlan) existing(req api.NewLink) *topics.Link {
 	return nil
 }
 
-// prune plans the removal of links and topics that the scripts do not mention. A link to an external IceStorm is kept
-// as long as its topic is, because scripts cannot express such links.
+// prune plans the removal of links and topics that the scripts do not mention. A link to another Ice server is kept
+// as long as its topic is, because applications make such links, and the exports of v0.11.0 and earlier lack them.
 func (g *graphPlan) prune() {
 	var gone []string
 	for t := range g.view.Graph.All() {

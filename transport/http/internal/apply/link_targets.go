@@ -30,7 +30,7 @@ func (p *applyPlan) recreatedTargets(ctx context.Context, clusters Clusters, d *
 	slots := map[string]chan struct{}{}
 	var lookups sync.WaitGroup
 	for i, l := range d.links {
-		if l.req.Cluster == "" || g.existing(l.req) == nil {
+		if l.req.Cluster == "" || l.req.At != "" || g.existing(l.req) == nil {
 			continue
 		}
 		if slots[l.req.Cluster] == nil {

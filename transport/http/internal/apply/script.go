@@ -10,6 +10,7 @@ import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/linktarget"
 	"floe/transport/http/script"
 )
 
@@ -18,7 +19,7 @@ type desiredGraph struct {
 	topics    []desiredTopic
 	named     map[string]bool
 	links     []desiredLink
-	linkIndex map[api.NewLink]int // index into links, keyed by the link with its cost set to 0
+	linkIndex map[api.NewLink]int // index into links, keyed by the link without its cost and address
 }
 
 type desiredTopic struct {
@@ -93,10 +94,14 @@ func (g *desiredGraph) addLink(at place, words []script.Word) error {
 	}
 	key := req
 	key.Cost = 0
+	key.At = ""
 	if i, twice := g.linkIndex[key]; twice {
 		if g.links[i].req.Cost != req.Cost {
 			return lineError(at.line, fmt.Sprintf("the link from %q to %q already has cost %d on %s",
 				req.From, req.To, g.links[i].req.Cost, g.links[i].place))
+		}
+		if g.links[i].req.At != req.At {
+			return lineError(at.line, fmt.Sprintf("the link from %q to %q has another --at on %s", req.From, shownAs(req), g.links[i].place))
 		}
 		return nil
 	}
@@ -107,6 +112,20 @@ func (g *desiredGraph) addLink(at place, words []script.Word) error {
 
 // parseLink parses the arguments of a link command.
 func parseLink(words []script.Word) (api.NewLink, error) {
+	address, words, err := cutOption("--at", words)
+	if err != nil {
+		return api.NewLink{}, err
+	}
+	req, err := parseEndsAndCost(words)
+	if err != nil || address == nil {
+		return req, err
+	}
+	req.At = *address
+	_, err = linktarget.Ice(req)
+	return req, err
+}
+
+func parseEndsAndCost(words []script.Word) (api.NewLink, error) {
 	messages, texts, err := cutMessages(words)
 	if err != nil {
 		return api.NewLink{}, err
@@ -139,27 +158,36 @@ func parseLink(words []script.Word) (api.NewLink, error) {
 
 // cutMessages removes --to-messages MTYPE[/SUBID] from a link command's arguments. to is nil if the option is absent.
 func cutMessages(words []script.Word) (to *topics.Messages, rest []string, err error) {
-	const name = "--to-messages"
+	text, words, err := cutOption("--to-messages", words)
+	for _, w := range words {
+		rest = append(rest, w.Text)
+	}
+	if text == nil {
+		return nil, rest, err
+	}
+	m, err := topics.ParseMessages(*text)
+	return &m, rest, err
+}
+
+// cutOption removes an option and its value from a command's arguments. value is nil if the option is absent.
+func cutOption(name string, words []script.Word) (value *string, rest []script.Word, err error) {
+	rest = make([]script.Word, 0, len(words))
 	for i := 0; i < len(words); i++ {
 		option, text, joined := strings.Cut(words[i].Text, "=")
 		if words[i].Quoted || option != name {
-			rest = append(rest, words[i].Text)
+			rest = append(rest, words[i])
 			continue
+		}
+		if value != nil {
+			return nil, nil, errors.New(name + " is given twice")
 		}
 		if !joined && i+1 < len(words) {
 			i++
 			text = words[i].Text
 		}
-		m, err := topics.ParseMessages(text)
-		if err == nil && to != nil {
-			err = errors.New(name + " is given twice")
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		to = &m
+		value = new(text)
 	}
-	return to, rest, nil
+	return value, rest, nil
 }
 
 // ErrTooManyTopics refuses input that names more topics than a cluster can hold.

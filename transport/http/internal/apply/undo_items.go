@@ -9,6 +9,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/http/internal/linktarget"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/icelink"
 )
 
 // undoItem is a link or a setting that an op of an undo file replaces.
@@ -17,6 +18,8 @@ type undoItem struct {
 	name string
 	// current is its value in some state, and restored its value after the op. They are "" if it does not exist.
 	current, restored string
+	// withoutAddress is the current value of a link as v0.11.0 recorded it in undo files.
+	withoutAddress string
 }
 
 const defaultItemName = "the access default"
@@ -27,7 +30,7 @@ func grantItemName(who string) string { return fmt.Sprintf("the grant of %+q", w
 func undoItems(v *fsm.View, op fsm.Op) []undoItem {
 	switch o := op.(type) {
 	case fsm.Link:
-		return []undoItem{linkItem(v, o.From, targetOfLink(v, o), fmt.Sprint(o.Cost))}
+		return []undoItem{linkItem(v, o.From, targetOfLink(v, o), linkValue(o.Cost, o.Remote))}
 	case fsm.Unlink:
 		return []undoItem{linkItem(v, o.From, o.Target, "")}
 	case fsm.SetGroup:
@@ -60,9 +63,17 @@ func linkItem(v *fsm.View, from string, target topics.Identity, restored string)
 	}
 	item := undoItem{name: fmt.Sprintf("the link from %+q to %+q", from, to), restored: restored}
 	if l := v.Graph.FindLink(from, target); l != nil {
-		item.current = fmt.Sprint(l.Cost)
+		item.current = linkValue(l.Cost, l.Remote)
+		item.withoutAddress = fmt.Sprint(l.Cost)
 	}
 	return item
+}
+
+func linkValue(cost int32, target *topics.Remote) string {
+	if icelink.Is(target) {
+		return fmt.Sprintf("%d at %+q", cost, icelink.Address(target))
+	}
+	return fmt.Sprint(cost)
 }
 
 func prefetchItem(v *fsm.View, o fsm.SetGroup) undoItem {
@@ -113,7 +124,7 @@ func accessItems(v *fsm.View, o fsm.ChangeAccess) (all []undoItem) {
 		all = append(all, item)
 	}
 	if o.Default != "" {
-		all = append(all, undoItem{defaultItemName, accessDefault(v), o.Default})
+		all = append(all, undoItem{name: defaultItemName, current: accessDefault(v), restored: o.Default})
 	}
 	return all
 }
@@ -133,6 +144,9 @@ func itemValues(v *fsm.View, ops []fsm.Op) map[string]string {
 
 // changedLater reports whether an item is known to have a value that neither the change nor its undo gives it.
 func (u *undoFile) changedLater(item undoItem) bool {
+	if item.withoutAddress != "" && item.withoutAddress == u.left[item.name] {
+		return false
+	}
 	return u.left != nil && item.current != u.left[item.name] && item.current != item.restored
 }
 

@@ -9,6 +9,7 @@ import (
 	"floe/transport/http/internal/linktarget"
 	"floe/transport/http/internal/plan"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/icelink"
 )
 
 // Steps returns the changes of v's graph that ops request.
@@ -42,7 +43,7 @@ func Steps(v *fsm.View, ops ...fsm.Op) []api.Change {
 }
 
 func linkStep(v *fsm.View, o fsm.Link) api.Change {
-	c := api.Change{Op: "link", From: o.From, To: linktarget.Name(v, o.To, o.Remote), Cost: o.Cost}
+	c := api.Change{Op: "link", From: o.From, To: linktarget.Name(v, o.To, o.Remote), Cost: o.Cost, At: icelink.Address(o.Remote)}
 	if !o.Replace {
 		return c
 	}
@@ -52,6 +53,7 @@ func linkStep(v *fsm.View, o fsm.Link) api.Change {
 	}
 	if l := v.Graph.FindLink(o.From, target); l != nil {
 		c.Op, c.Was = "cost", l.Cost
+		c.WasAt = icelink.Address(l.Remote)
 	}
 	return c
 }
@@ -61,6 +63,7 @@ func unlinkStep(v *fsm.View, o fsm.Unlink) api.Change {
 	if l := v.Graph.FindLink(o.From, o.Target); l != nil {
 		c.To, _ = plan.LinkName(v, *l)
 		c.Cost = l.Cost
+		c.At = icelink.Address(l.Remote)
 	}
 	return c
 }

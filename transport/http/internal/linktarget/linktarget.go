@@ -10,6 +10,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
+	"floe/transport/internal/icelink"
 )
 
 // Local returns the identity of a topic of this cluster, which need not exist.
@@ -27,6 +28,27 @@ func Messages(req api.NewLink) (topics.Remote, error) {
 		return topics.Remote{}, &api.Error{Kind: api.BadRequest, Message: err.Error()}
 	}
 	return topics.ToMessages(m), nil
+}
+
+// Ice parses a target that is a topic of another Ice server. req.Cluster is the instance name of that server.
+func Ice(req api.NewLink) (*topics.Remote, error) {
+	if req.Messages {
+		return nil, &api.Error{Kind: api.BadRequest, Message: "a link leads to messages or to an address, not to both"}
+	}
+	if req.Cluster == "" || req.To == "" {
+		return nil, &api.Error{Kind: api.BadRequest,
+			Message: "a link with an address needs its target as INSTANCE/TOPIC; the default instance name is IceStorm"}
+	}
+	return At(icelink.Identity(req.Cluster, req.To), req.At)
+}
+
+// At returns the target with an identity at the address of another Ice server.
+func At(id topics.Identity, address string) (*topics.Remote, error) {
+	target, err := icelink.Target(id, address)
+	if err != nil {
+		return nil, &api.Error{Kind: api.BadRequest, Message: err.Error()}
+	}
+	return target, nil
 }
 
 // Finder looks up the topics of registered clusters.

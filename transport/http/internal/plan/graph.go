@@ -7,6 +7,7 @@ import (
 	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/internal/icelink"
 )
 
 // changedTopics returns the sorted names of the visible topics that may differ, and are in any of the given states.
@@ -80,11 +81,13 @@ func (t Transition) keepsLink(from string, l topics.Link) bool {
 func (t Transition) setLinks(is *topics.Topic) (all []api.Change) {
 	for _, l := range t.After.VisibleLinks(t.Viewer, is) {
 		to, _ := LinkName(t.After, l)
+		at := icelink.Address(l.Remote)
 		switch old := t.Before.Graph.FindLink(is.Name, t.After.Graph.TargetIdentity(l)); {
 		case old == nil || old.Serial != l.Serial:
-			all = append(all, api.Change{Op: "link", From: is.Name, To: to, Cost: l.Cost})
-		case old.Cost != l.Cost:
-			all = append(all, api.Change{Op: "cost", From: is.Name, To: to, Cost: l.Cost, Was: old.Cost})
+			all = append(all, api.Change{Op: "link", From: is.Name, To: to, Cost: l.Cost, At: at})
+		case old.Cost != l.Cost || icelink.Address(old.Remote) != at:
+			all = append(all, api.Change{Op: "cost", From: is.Name, To: to, Cost: l.Cost, Was: old.Cost,
+				At: at, WasAt: icelink.Address(old.Remote)})
 		}
 	}
 	return all
@@ -100,6 +103,16 @@ const (
 
 // MessagesName returns the display name of a link target that is an RMR message type.
 func MessagesName(m *topics.Messages) string { return api.ToMessages + ":" + m.String() }
+
+// LinkValue returns a link of the topic from, as far as the replicated state describes it.
+func LinkValue(v *fsm.View, from string, l topics.Link) api.Link {
+	to, remote := LinkName(v, l)
+	link := api.Link{From: from, To: to, Cost: l.Cost, Remote: remote, At: icelink.Address(l.Remote)}
+	if remote == RemoteIceStorm && icelink.Expressible(l.Remote) {
+		link.Instance = l.Remote.Identity.Category
+	}
+	return link
+}
 
 // LinkName returns the To and Remote fields of [api.Link].
 func LinkName(v *fsm.View, l topics.Link) (to, remote string) {

@@ -162,7 +162,7 @@ func ChangeText(c api.Change) string {
 	case "destroy":
 		return "- topic " + c.From
 	case "link":
-		return fmt.Sprintf("+ %s to %s with cost %d", c.From, c.To, c.Cost)
+		return fmt.Sprintf("+ %s to %s with cost %d%s", c.From, c.To, c.Cost, atText(c.At))
 	case "subscribe":
 		if c.Prefetch != 0 {
 			return fmt.Sprintf("+ %s of %s with prefetch %d", subscriber, c.From, c.Prefetch)
@@ -173,9 +173,19 @@ func ChangeText(c api.Change) string {
 	case "unsubscribe":
 		return "- " + subscriber + " of " + c.From
 	case "cost":
+		if c.At != c.WasAt {
+			return fmt.Sprintf("~ %s to %s with cost %d%s, was %d%s", c.From, c.To, c.Cost, atText(c.At), c.Was, atText(c.WasAt))
+		}
 		return fmt.Sprintf("~ %s to %s with cost %d, was %d", c.From, c.To, c.Cost, c.Was)
 	}
-	return fmt.Sprintf("- %s to %s", c.From, c.To)
+	return fmt.Sprintf("- %s to %s%s", c.From, c.To, atText(c.At))
+}
+
+func atText(address string) string {
+	if address == "" {
+		return ""
+	}
+	return fmt.Sprintf(" at %q", address)
 }
 
 // PrintDiff prints removed and added route records.

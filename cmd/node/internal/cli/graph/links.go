@@ -26,13 +26,20 @@ func LinkCommands() []*command.Spec {
 goes no further, if COST is 0 (the default) or the event's cost is at most COST.
 As in IceStorm, a topic linked to itself delivers each event twice. CLUSTER/TOPIC
 names a topic of another floe cluster; see floe clusters. With --to-messages
-instead of TO, events are routed as RMR messages of that type and subscription id.`,
+instead of TO, events are routed as RMR messages of that type and subscription id.
+
+With --at, TO is INSTANCE/TOPIC of an IceStorm or another Ice server, which must
+respond and have that topic. The address is its endpoints or @ADAPTER, after any
+proxy options: '-s:ssl -h HOST -p 10001'. With --replace, a link keeps its backlog,
+and its address unless --at is given. Its cost becomes COST, or 0 without one.`,
 			Flags: func(f *pflag.FlagSet) {
-				f.Bool("replace", false, "change the cost of an existing link atomically")
+				f.Bool("replace", false, "change the cost or address of an existing link atomically")
+				f.Var(flagvalue.Text(""), "at", "link to a topic of the Ice server at this `ADDRESS`")
 				addToMessages(f)
 			},
-			Example: "floe link A B 5\nfloe link A B -3 --replace\nfloe link A --to-messages 12050/3 5",
-			Run:     runLink},
+			Example: "floe link A B 5\nfloe link A B -3 --replace\nfloe link A --to-messages 12050/3 5\n" +
+				"floe link A Old/X 5 --replace --at 'tcp -h 10.1.0.1 -p 10000'",
+			Run: runLink},
 		{Name: "unlink", Args: "FROM TO", Min: 1, Max: 2, Topic: command.TwoArgs, Shell: true,
 			Short: "remove a link",
 			Flags: func(f *pflag.FlagSet) {
@@ -79,7 +86,18 @@ func runLink(ctx context.Context, s *command.Session, c *command.Call) error {
 	if link.EndsDurability {
 		s.PrintWarnings([]string{link.DurabilityWarning()})
 	}
+	if req.At != "" {
+		return withAddressHint(err)
+	}
 	return WithReplaceHint(err)
+}
+
+// withAddressHint explains the refusal of a link with --at.
+func withAddressHint(err error) error {
+	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.LinkExists {
+		return &api.Error{Kind: refused.Kind, Message: refused.Message + "; --replace changes its cost and address"}
+	}
+	return explainUnknownFlag(err, "at")
 }
 
 // LinkRequest converts a call of floe link to its request.
@@ -89,6 +107,10 @@ func LinkRequest(c *command.Call) (api.NewLink, error) {
 		return req, err
 	}
 	req.Replace = c.Bool("replace")
+	req.At = c.Text("at")
+	if c.Flags.Changed("at") && req.At == "" {
+		return req, command.Usagef("--at needs an address, such as 'tcp -h HOST -p 10000'")
+	}
 	switch len(rest) {
 	case 0:
 	case 1:

@@ -1,0 +1,88 @@
+package apply_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"floe/scripts/floetest/apitest"
+	"floe/transport/http/api"
+)
+
+func TestExportRepeatsTheAddressesOfLinks(t *testing.T) {
+	const script = `create A
+link A Grid/X -3 --at "@ \"a b\\\\c\""
+link A IceStorm/A 0 --at "-s:ssl -h \"::1\" -p 1 -t 5"
+link A "a\\/b/c d" 5 --at "tcp -h a -p 1 -t 5:tcp -h b -p 2 -t 5"
+`
+	w := newFixture(t)
+	w.ApplyFiles(t, apitest.Files("g", script))
+	if diff := cmp.Diff(api.NewFile("graph.txt", script), w.export(t)[0]); diff != "" {
+		t.Errorf("the export differs (-want +got):\n%s", diff)
+	}
+}
+
+func TestApplyChangesAnIceLinkInPlace(t *testing.T) {
+	for _, instance := range []string{"east", "IceStorm"} {
+		w, to := newFixture(t), instance+"/X"
+		w.ApplyFiles(t, apitest.Files("g", "create A; link A "+to+" 5 --at @one"))
+		serial := w.group.View().Graph.Topic("A").Links[0].Serial
+		for _, c := range []struct {
+			script string
+			want   []api.Change
+		}{
+			{"create A", []api.Change{}},
+			{"link A " + to + " 5", []api.Change{}},
+			{"link A " + to + " 5 --at '-t @ one'", []api.Change{}},
+			{"link A " + to + " 7", []api.Change{{Op: "cost", From: "A", To: to, Cost: 7, Was: 5, At: "@ one", WasAt: "@ one"}}},
+			{"link --at=@two A " + to + " 7", []api.Change{{Op: "cost", From: "A", To: to, Cost: 7, Was: 7, At: "@ two", WasAt: "@ one"}}},
+		} {
+			got := w.ApplyFiles(t, apitest.Pruning(apitest.Files("g", c.script)))
+			if diff := cmp.Diff(c.want, got.Changes); diff != "" || got.Warnings != nil {
+				t.Errorf("%s: warnings %q, changes (-want +got):\n%s", c.script, got.Warnings, diff)
+			}
+			if links := w.group.View().Graph.Topic("A").Links; len(links) != 1 || links[0].Serial != serial {
+				t.Fatalf("%s: the links are %+v", c.script, links)
+			}
+		}
+	}
+}
+
+func TestApplyConvertsAnIceLinkToARegisteredCluster(t *testing.T) {
+	w := newFixture(t)
+	w.ApplyFiles(t, apitest.Files("g", "create A; link A east/X 5 --at @one"))
+	serial := w.group.View().Graph.Topic("A").Links[0].Serial
+	w.ApplyFiles(t, apitest.Files("g", "clusters add east h:1; link A east/X 5"))
+	if l := w.group.View().Graph.Topic("A").Links[0]; l.Serial != serial || l.Remote.Cluster == "" {
+		t.Errorf("the link has the serial %d and the target %+v", l.Serial, l.Remote)
+	}
+}
+
+func TestApplyRefusesBadAddresses(t *testing.T) {
+	w := configured(t)
+	for script, want := range map[string]string{
+		"link A Old/X --at":                          "it is empty",
+		"link A Old/X --at h:1":                      "is not an address",
+		"link A Old/X --at @a --at @b":               "given twice",
+		"link A Old/X --at @a; link A Old/X --at @b": "another --at",
+		"link A B --at @a":                           "INSTANCE/TOPIC",
+		"link A IceStorm/B --at @a":                  "link exists",
+		"link A --to-messages 7 --at @a":             "not to both",
+	} {
+		w.refuses(t, apitest.Files("g", script), want)
+	}
+}
+
+func TestUndoRestoresAnAddressUnlessItChangedAgain(t *testing.T) {
+	for later, want := range map[string]string{"@two": "@ one", "@three": "@ three"} {
+		w := newFixture(t)
+		w.ApplyFiles(t, apitest.Files("g", "create A B; link A Old/X --at @one"))
+		undo := w.applyWith(t, apitest.Pruning(apitest.Files("g", "link A Old/X --at @two")), "Floe-Undo", "ask").Undo
+		w.ApplyFiles(t, apitest.Files("g", "link A Old/X --at "+later))
+		w.ApplyFiles(t, apitest.Files("undo", undo))
+		if _, links, _ := w.Do(t, "GET", "/v1/links", nil); !strings.Contains(links, want) {
+			t.Errorf("after %s, want %q in %s", later, want, links)
+		}
+	}
+}
