@@ -266,7 +266,7 @@ func (n *Native) Publish(ctx context.Context, topic string, m Message) error {
 // Redeliver is like Publish for an event that was set aside; see [delivery.Topic.Redeliver]. It confirms with the leader
 // that a recipient is gone.
 func (n *Native) Redeliver(ctx context.Context, topic string, to delivery.Recipient, m Message) error {
-	ev, err := n.newEvent(m)
+	ev, err := n.newEventWithin(n.config.MessageSizeMax+storedOverhead(m), m)
 	if err != nil {
 		return err
 	}
@@ -285,14 +285,25 @@ func (n *Native) Redeliver(ctx context.Context, topic string, to delivery.Recipi
 	return t.Redeliver(ctx, to, ev)
 }
 
+// storedOverhead returns by how much a stored event may exceed the size limit. NATS limits only the headers and the payload,
+// and the event also has an operation, an id, and the lengths of each header's name and value.
+func storedOverhead(m Message) int {
+	const perEvent, perHeader = 1 << 10, 8
+	return perEvent + perHeader*len(m.Context)
+}
+
 // newEvent encodes a message. Its errors are *TooLarge and *Invalid.
 func (n *Native) newEvent(m Message) (*delivery.Event, error) {
+	return n.newEventWithin(n.config.MessageSizeMax, m)
+}
+
+func (n *Native) newEventWithin(limit int, m Message) (*delivery.Event, error) {
 	tail, err := m.tail()
 	if err != nil {
 		return nil, &Invalid{err.Error()}
 	}
-	if len(tail) > n.config.MessageSizeMax {
-		return nil, &TooLarge{Size: len(tail), Limit: n.config.MessageSizeMax}
+	if len(tail) > limit {
+		return nil, &TooLarge{Size: len(tail), Limit: limit}
 	}
 	ev, err := n.config.Hub.NewEvent(tail)
 	if err != nil {

@@ -278,3 +278,21 @@ func TestWorkerGetsTheBacklogOfItsGroupAfterAKill(t *testing.T) {
 	}
 	w.expectDone(n1, "orders")
 }
+
+func TestFailedEventsOfTheLargestSizeAreReplayed(t *testing.T) {
+	t.Parallel()
+	const topic = "orders.large"
+	s := startGroupSite(t, topic)
+	n1 := s.Nodes[0]
+	w := s.goWorker(t, s.Nodes[1], topic)
+	size := int(w.client.MaxPayload())
+	texts := append([]string{strings.Repeat("x", size), strings.Repeat("\x00", size), strings.Repeat("\xff", size)}, numbered(20)...)
+	s.publish(t, n1, topic, texts...)
+	for range texts {
+		w.client.must(w.next().Term())
+	}
+	w.expectDone(n1, topic)
+	s.Nodes[2].Must("failed", "replay", topic)
+	w.finish(texts...)
+	w.expectDone(n1, topic)
+}
