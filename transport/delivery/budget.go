@@ -51,8 +51,10 @@ type Owner struct {
 	// not block.
 	Changed func()
 	// Dropped, if set, is called under the lock with the tag of each waiting event that is dropped from memory.
+	//
+	// Deprecated: use DroppedEntry.
 	Dropped func(tag uint64)
-	// DroppedEntry is like Dropped, but is called once for a bundle, and also gets the event or bundle.
+	// DroppedEntry, if set, is called under the lock with each waiting event or bundle that is dropped from memory, and its tag.
 	DroppedEntry func(ev *Event, tag uint64)
 
 	group string // the name of a durable queue group, whose Kind is "subscriber"

@@ -107,6 +107,8 @@ func (r *Receiver) foundWorker() {
 }
 
 // SetAside is like [Receiver.TrySetAside] for one event, but rejects it if it cannot be written.
+//
+// Deprecated: use TrySetAside, which keeps such an event.
 func (r *Receiver) SetAside(ev *Event, cause error) {
 	err := r.TrySetAside([]Refusal{{ev, cause}})
 	if err != nil {

@@ -73,9 +73,14 @@ func (c *Client) Close() {
 	}
 }
 
-// put queues bundle, which encodes msgs, for s. If bundle is nil, the messages join the queue's parcel. If s reaches its
-// message limit, only the first messages are queued. It returns the number queued.
-func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Event, now int64) int {
+// packing is the form in which messages enter a client's queue. Exactly one field is set.
+type packing struct {
+	bundle   *delivery.Event // encodes the messages
+	inParcel bool            // they join the queue's parcel
+}
+
+// put queues msgs for s, and returns the number queued. If s reaches its message limit, those are only the first.
+func (c *Client) put(s *subscription, r *router, msgs []Msg, as packing, now int64) int {
 	if g := c.guard.Load(); g != nil && !s.private && !g.receives(r.subject) {
 		return 0
 	}
@@ -89,18 +94,19 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Ev
 		return 0
 	}
 	took := int(min(uint64(len(msgs)), s.limit-s.received))
-	if took < len(msgs) && bundle != nil {
-		bundle = envelope{subject: r.subject}.bundle(msgs[:took])
-		defer bundle.Release()
+	if took < len(msgs) && !as.inParcel {
+		as.bundle = envelope{subject: r.subject}.bundle(msgs[:took])
+		defer as.bundle.Release()
 	}
 	s.received += uint64(took)
 	c.native.counts.offered.Add(uint64(took))
 	var queued pressure
 	var full *delivery.Event
-	if tag := uint64(s.slot)<<topicBits | uint64(r.topic&topicMask); bundle != nil {
-		queued = q.offer(item{r.topic, bundle}, tag, now)
-	} else {
+	tag := uint64(s.slot)<<topicBits | uint64(r.topic&topicMask)
+	if as.inParcel {
 		queued, full = q.offerInParcel(r, tag, &envelope{subject: r.subject}, msgs[:took], now)
+	} else {
+		queued = q.offer(item{r.topic, as.bundle}, tag, now)
 	}
 	r.pacer.note(queued)
 	due, exhausted := c.due, s.received == s.limit

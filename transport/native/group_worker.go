@@ -262,7 +262,7 @@ func (r *router) giveWorker(m *Msg, bundle *delivery.Event) error {
 		}
 		if s.client.addJob(job{token: t, origin: r.origin, worker: s.worker(), size: len(m.Data), since: now, began: now}) {
 			s.client.queue.endLimits() // the group's window limits its events, and its sender would not learn of a drop
-			if s.client.put(s, r, []Msg{*m}, bundle, now) > 0 {
+			if s.client.put(s, r, []Msg{*m}, packing{bundle: bundle}, now) > 0 {
 				return nil
 			}
 			s.client.jobs.cancel(t)

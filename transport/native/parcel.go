@@ -101,7 +101,9 @@ func (r *router) mayParcel(s *subscription, size int) bool {
 // giveInParcel is like give, for the messages that mayParcel has admitted.
 func (r *router) giveInParcel(s *subscription, e *envelope, msgs []Msg, now int64) int {
 	if s.client != nil {
-		return r.give(s, msgs, nil, now)
+		took := s.client.put(s, r, msgs, packing{inParcel: true}, now)
+		r.reached = r.reached || took > 0
+		return took
 	}
 	queued, full := s.outlet.putInParcel(r, e, msgs, now)
 	r.pacer.note(s.pressure(queued, now))

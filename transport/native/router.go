@@ -265,7 +265,7 @@ func (r *router) release(bundle *delivery.Event) {
 func (r *router) give(s *subscription, msgs []Msg, bundle *delivery.Event, now int64) int {
 	took := len(msgs)
 	if s.client != nil {
-		took = s.client.put(s, r, msgs, bundle, now)
+		took = s.client.put(s, r, msgs, packing{bundle: bundle}, now)
 	} else {
 		i, queued := item{r.topic, bundle}, pressure{}
 		if held := r.from != nil && r.from.subscribed != 0 && r.from.hold(s.outlet, i); !held {
