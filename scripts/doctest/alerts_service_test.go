@@ -39,10 +39,11 @@ func startMonitoredService(t *testing.T, nodes int) *monitoredService {
 	certs := floetest.Certs(t, "demo", signed...)
 	for _, n := range c.Nodes {
 		n.Flags = slices.Concat(n.Flags, floetest.WithCerts(certs, n.ID))
-	}
-	c.Nodes[0].Start()
-	for _, n := range c.Nodes[1:] {
-		n.Start("--join", c.Nodes[0].Peer())
+		var bootstrap []string
+		if nodes > 1 {
+			bootstrap = []string{"--bootstrap-expect", fmt.Sprint(nodes), "--join", c.Peers()}
+		}
+		n.Start(bootstrap...)
 	}
 	c.WaitVoters(nodes)
 
