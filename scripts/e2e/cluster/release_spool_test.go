@@ -40,6 +40,22 @@ func spoolNodes(t *testing.T) (west, east *floetest.Node) {
 	return west, east
 }
 
+// writeSpools creates the spool fixtures that the release does not omit.
+func (r release) writeSpools(t *testing.T) {
+	durable := []string{"--durable", "--keep", fixtureKeep}
+	for suffix, write := range map[string]func(t *testing.T, archive string){
+		"spool.tar.gz":                func(t *testing.T, archive string) { r.writeSpool(t, archive, (*floetest.Node).Stop) },
+		"killed.spool.tar.gz":         func(t *testing.T, archive string) { r.writeSpool(t, archive, (*floetest.Node).Kill) },
+		"durable.spool.tar.gz":        func(t *testing.T, archive string) { r.writeSpool(t, archive, (*floetest.Node).Kill, durable...) },
+		"window.spool.tar.gz":         func(t *testing.T, archive string) { r.writeWindow(t, archive) },
+		"durable.window.spool.tar.gz": func(t *testing.T, archive string) { r.writeWindow(t, archive, durable...) },
+	} {
+		if !r.omits(suffix) {
+			t.Run(suffix, func(t *testing.T) { write(t, r.file(suffix)) })
+		}
+	}
+}
+
 // writeSpool creates a spool fixture with three backlogs: west's for subscriber A and for the link, and east's for
 // subscriber B. Each node ends while its subscriber is receiving. If there are policy flags, they apply to both topics.
 func (r release) writeSpool(t *testing.T, archive string, end func(*floetest.Node), policy ...string) {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -64,7 +65,15 @@ var fixturesSince = map[string][]string{
 	"v0.7.0":  {"window.spool.tar.gz", "durable.window.spool.tar.gz", "withdrawn.tar.gz"},
 	"v0.8.0":  {"aside.tar.gz", "hosts.tar.gz"},
 	"v0.10.0": {"group.tar.gz"},
+	"v0.11.0": {"receipts.tar.gz"},
 }
+
+// omittedSpools lists the spools that a release does not record, because the code that writes them has not changed.
+var omittedSpools = map[string][]string{
+	"v0.11.0": {"spool.tar.gz", "killed.spool.tar.gz", "window.spool.tar.gz", "durable.window.spool.tar.gz"},
+}
+
+func (r release) omits(suffix string) bool { return slices.Contains(omittedSpools[r.name], suffix) }
 
 // forEachFixture marks the test as parallel, and checks the fixtures with a suffix one after the other.
 func forEachFixture(t *testing.T, suffix string, check func(t *testing.T, path string)) {
@@ -85,11 +94,7 @@ func TestReleaseFixturesExist(t *testing.T) {
 	for _, r := range releases(t) {
 		if r.name == *keep {
 			t.Run("cluster", r.write)
-			t.Run("stopped", func(t *testing.T) { r.writeSpool(t, r.file("spool.tar.gz"), (*floetest.Node).Stop) })
-			t.Run("killed", func(t *testing.T) { r.writeSpool(t, r.file("killed.spool.tar.gz"), (*floetest.Node).Kill) })
-			t.Run("durable", func(t *testing.T) {
-				r.writeSpool(t, r.file("durable.spool.tar.gz"), (*floetest.Node).Kill, "--durable", "--keep", fixtureKeep)
-			})
+			t.Run("spools", r.writeSpools)
 			t.Run("handover", r.writeHandover)
 			t.Run("icebox", r.writeIceBox)
 			t.Run("recording", r.writeRecording)
@@ -101,17 +106,14 @@ func TestReleaseFixturesExist(t *testing.T) {
 			t.Run("restored", r.writeRestored)
 			t.Run("replicas", r.writeReplicas)
 			t.Run("undo", r.writeUndo)
-			t.Run("window", func(t *testing.T) { r.writeWindow(t, r.file("window.spool.tar.gz")) })
-			t.Run("durable window", func(t *testing.T) {
-				r.writeWindow(t, r.file("durable.window.spool.tar.gz"), "--durable", "--keep", fixtureKeep)
-			})
 			t.Run("withdrawn", r.writeWithdrawn)
 			t.Run("aside", r.writeSetAside)
 			t.Run("group", r.writeGroup)
+			t.Run("receipts", r.writeReceipts)
 		}
 		suffixes = append(suffixes, fixturesSince[r.name]...)
 		for _, suffix := range suffixes {
-			if _, err := os.Stat(r.file(suffix)); err != nil {
+			if _, err := os.Stat(r.file(suffix)); err != nil && !r.omits(suffix) {
 				t.Errorf("%v; see %s/README.md", err, releaseDir)
 			}
 		}
