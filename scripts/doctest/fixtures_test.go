@@ -80,7 +80,8 @@ var fixtures = map[string]fixture{
 		before: map[string]string{"floe access grant cluster:east": checkLinkEncrypted},
 		serve: func(t *testing.T, r *pageShell) {
 			storm := peers.IceStorm(t, "--instance", "Other")
-			r.served = append(r.served, "Other/TopicManager:tcp -h 127.0.0.1 -p 11000", storm.Manager)
+			_, endpoints, _ := strings.Cut(storm.Manager, ":")
+			r.served = append(r.served, "tcp -h 127.0.0.1 -p 11000", endpoints)
 		},
 	},
 	"docs/reference/commands.md": {
