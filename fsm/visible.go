@@ -66,6 +66,9 @@ func (v *View) VisibleChange(p *access.Permissions, c *Change) *Change {
 		}
 		return p.Allows(access.See, l.From) && p.Allows(access.See, l.To)
 	})
+	for i := range out.Links {
+		out.Links[i].Was = v.withoutHiddenProxy(p, out.Links[i].Was)
+	}
 	// The missing part of a truncated change may involve any topic, unless the change was only about routes.
 	out.Cut = c.Cut && (c.NRoutes+c.NMEIDs == 0 || c.Kind == KindBatch)
 	if c.Kind.spec().subject != nil { // a grant that removed subscriptions; its principal stays hidden
@@ -75,6 +78,17 @@ func (v *View) VisibleChange(p *access.Permissions, c *Change) *Change {
 		return nil
 	}
 	return out
+}
+
+// withoutHiddenProxy returns l, which may be nil, without a proxy that p may not see. A visible link has had one if it was
+// made through Ice and then converted.
+func (v *View) withoutHiddenProxy(p *access.Permissions, l *topics.Link) *topics.Link {
+	if l == nil || l.Remote == nil || len(l.Remote.Proxy) == 0 || v.SeesTarget(p, *l) {
+		return l
+	}
+	hidden := *l
+	hidden.Remote = &topics.Remote{Identity: l.Remote.Identity}
+	return &hidden
 }
 
 func filter[E any](all []E, keep func(*E) bool) (kept []E) {

@@ -70,3 +70,13 @@ func TestPastLinkToADestroyedTopicIsVisibleByThatTopicsName(t *testing.T) {
 		wantEqual(t, "the link to "+target+" is visible", n.View().VisibleChange(p, linked) != nil, want)
 	}
 }
+
+func TestConvertedLinkShowsItsEarlierProxyOnlyToThoseWhoSawIt(t *testing.T) {
+	id := topics.Identity{Name: "topic.b", Category: "IceStorm"}
+	was := &topics.Link{Remote: &topics.Remote{Identity: id, Proxy: []byte("proxy")}}
+	converted := &fsm.Change{Kind: fsm.KindLink, Links: []fsm.LinkChange{{From: "a", To: "b", Was: was, Is: &topics.Link{}}}}
+	for _, c := range []struct{ pattern, want string }{{"*", ""}, {">", "proxy"}} {
+		visible := new(fsm.View).VisibleChange(permissionsOf(t, access.Grant{Publish: []string{c.pattern}}), converted)
+		wantEqual(t, "the proxy for "+c.pattern, string(visible.Links[0].Was.Remote.Proxy), c.want)
+	}
+}

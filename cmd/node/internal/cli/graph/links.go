@@ -52,7 +52,8 @@ and its address unless --at is given. Its cost becomes COST, or 0 without one.`,
 			Short: "list the links, of one topic or of all",
 			Long: `List the links of one topic or of all. With --incoming, list the links that lead to
 them instead, including links from other floe clusters, as CLUSTER/TOPIC. Without
-it, links from other clusters are noted on stderr.`,
+it, links from other clusters are noted on stderr. A link that was made with --at
+or through Ice is known only at its source, where --json shows its address.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("incoming", false, "list links by their target, including those from other clusters")
 			},
