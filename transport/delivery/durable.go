@@ -13,6 +13,7 @@ import (
 	"floe/transport/delivery/internal/backlog"
 	"floe/transport/delivery/internal/spool"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/diskfault"
 )
 
 // The errors for an event that reaches a durable topic wrap one of these.
@@ -103,21 +104,30 @@ func (t *Topic) admit(f *fanout, ev *Event, came Came) (*Event, receipt) {
 
 // reserve admits that many bytes for each durable log that an event reaches.
 func (t *Topic) reserve(f *fanout, came Came, cost int32, bytes int64) receipt {
-	store, logs, err := t.hub.budget.store, int64(f.logsReached(came, cost).count), errNoTopic
-	switch {
-	case f.gone:
-	case logs*bytes == 0:
-		return receipt{}
-	default:
-		err = f.checkShares(came, cost, bytes)
+	if f.gone {
+		return t.refuse(fmt.Errorf("%w: %w", ErrNotAccepted, errNoTopic))
 	}
+	total := int64(f.logsReached(came, cost).count) * bytes
+	if total == 0 {
+		return receipt{}
+	}
+	store := t.hub.budget.store
+	err := f.checkShares(came, cost, bytes)
 	if err == nil {
-		err = store.Admit(logs*bytes, came != AsMessage)
+		err = store.Admit(total, came != AsMessage)
 	}
 	if err != nil {
-		return t.refuse(fmt.Errorf("%w: %w", ErrNotAccepted, err))
+		return t.refuseToStore(err, total)
 	}
 	return receipt{ticket: store.Ticket()}
+}
+
+// refuseToStore refuses an event whose bytes the store has not admitted.
+func (t *Topic) refuseToStore(cause error, bytes int64) receipt {
+	if t.hub.budget.store.DiskCaused(cause, bytes) {
+		cause = diskfault.Mark(cause)
+	}
+	return t.refuse(fmt.Errorf("%w: %w", ErrNotAccepted, cause))
 }
 
 func (f *fanout) checkShares(came Came, cost int32, bytes int64) (err error) {

@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"context"
-	"fmt"
 
 	"floe/topics"
 	"floe/transport/delivery/internal/spool"
@@ -65,7 +64,7 @@ func (t *Topic) admitFor(r *Receiver, ev *Event) receipt {
 		err = store.Admit(bytes, true)
 	}
 	if err != nil {
-		return t.refuse(fmt.Errorf("%w: %w", ErrNotAccepted, err))
+		return t.refuseToStore(err, bytes)
 	}
 	return receipt{ticket: store.Ticket()}
 }

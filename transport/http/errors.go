@@ -20,6 +20,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/federation"
 	"floe/transport/http/api"
+	"floe/transport/internal/diskfault"
 	"floe/transport/routeload"
 	"floe/transport/seldom"
 	"floe/transport/standing"
@@ -110,8 +111,8 @@ func wireError(err error) *api.Error {
 	}
 	var refused *cluster.Refused
 	kind := kindOf(err)
-	return &api.Error{Kind: kind, Message: err.Error(),
-		Elsewhere: kind == api.NoSpace && errors.As(err, &refused) && refused.Elsewhere}
+	logIsFull := kind == api.NoSpace && errors.As(err, &refused) && refused.Elsewhere
+	return &api.Error{Kind: kind, Message: err.Error(), Elsewhere: logIsFull || diskfault.Is(err)}
 }
 
 func kindOf(err error) api.Kind {

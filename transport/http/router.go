@@ -95,6 +95,7 @@ func (rt *router) serving(e *endpoint) http.HandlerFunc {
 // serveAuthorized authorizes and validates a request, and then calls the endpoint's handler. Access is decided from the
 // local replica. That may lag, so [replica.readAll] and [replica.change] decide again.
 func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Request) error {
+	rt.replica.markDraining(w.Header())
 	if e.role == public {
 		return e.serve(rt.replica, w, r)
 	}

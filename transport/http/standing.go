@@ -60,6 +60,13 @@ func (p *replica) markOutsider(h http.Header) {
 	}
 }
 
+// markDraining tells the client if this node is draining, so that it can publish at another.
+func (p *replica) markDraining(h http.Header) {
+	if p.standing.Now().Phase == standing.Draining {
+		h.Set("Floe-Draining", "true")
+	}
+}
+
 // refusalError words a refusal of the table.
 func refusalError(r *standing.Refusal) *api.Error {
 	if inNoCluster(r.Standing) && r.Request != standing.LocalRead {

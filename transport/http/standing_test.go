@@ -116,6 +116,17 @@ func TestNodeInNoClusterMarksItsResponses(t *testing.T) {
 	}
 }
 
+func TestDrainingNodeMarksItsResponses(t *testing.T) {
+	for phase, want := range map[standing.Phase]string{standing.Draining: "true", standing.Serving: ""} {
+		w := newFixture(t, func(c *floehttp.Config) { c.Standing = standing.Fixed{Phase: phase} })
+		for _, path := range []string{"/healthz", "/v1/members"} {
+			if _, _, header := w.Do(t, "GET", path, nil); header.Get("Floe-Draining") != want {
+				t.Errorf("%v, %s: header = %v", phase, path, header)
+			}
+		}
+	}
+}
+
 func TestNodeInNoClusterReportsOnlyItsOwnHandover(t *testing.T) {
 	for phase, want := range map[standing.Phase]int{standing.Former: 503, standing.Outside: 503, standing.Draining: 200} {
 		var id string

@@ -11,6 +11,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
 const (
@@ -57,6 +58,9 @@ func (s *liveTraceService) messages(w http.ResponseWriter, r *http.Request) erro
 }
 
 func (s *liveTraceService) serve(w http.ResponseWriter, r *http.Request, spec traceSpec) error {
+	if err := s.replica.check(standing.Stream); err != nil {
+		return err
+	}
 	spec.Count, spec.Client = queryOf(r).count("count", 1), accessOf(r).Client
 	wait, _ := time.ParseDuration(queryOf(r).Get("for")) // 0 if absent
 	local, err := s.tracer.begin(spec, s.tracer.own)
@@ -196,7 +200,7 @@ func (t *liveTrace) stream(ctx context.Context, r *http.Request, out *lineWriter
 		select {
 		case line = <-t.lines:
 		case <-ticker.C:
-			err := t.local.alive()
+			err := cmp.Or(t.service.replica.check(standing.Stream), t.local.alive())
 			if err != nil && dead { // earlier events have had one heartbeat to be reported
 				return api.TraceLine{Error: wireError(err)}
 			}

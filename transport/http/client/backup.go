@@ -18,7 +18,7 @@ func (c *Client) Backup(ctx context.Context, to io.Writer) (backup.Header, int64
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
 	r := request{method: http.MethodGet, path: "/v1/backup"}
-	r.fromMember = c.prefersMember(r)
+	r.avoid = c.avoided(r)
 	var response *http.Response
 	var from string
 	err := c.sendToLiveNode(ctx, r, func(address string, r request) (err error) {

@@ -12,10 +12,10 @@
 // waiting for the earlier nodes, and takes the first response. A share is [DefaultTimeout], or the call's timeout if
 // that is shorter, divided by the number of addresses. A proxy's 502, 503 or 504 counts as a broken connection.
 //
-// A change, an upload or a backup sends a health check in that way, and then goes to the node that responded. So a dead
-// node is reported as unreachable rather than as an unknown outcome. After a failure, a subscription, a watch or a
-// publisher repeats the rule until the timeout has passed. Later calls start at the address after an unresponsive node,
-// so keep one client for all calls.
+// A change, an event, an upload or a backup sends a health check in that way, and then goes to the node that responded.
+// So a dead node is reported as unreachable rather than as an unknown outcome. Events go to a draining node last. After a
+// failure, a subscription, a watch or a publisher repeats the rule until the timeout has passed. Later calls start at the
+// address after an unresponsive node, so keep one client for all calls.
 //
 // Use errors.As to get the *[api.Error] from an error, and act on its Kind. An error of kind [api.Unreachable] also
 // wraps the *net.OpError that caused it, if there is one.
@@ -130,7 +130,12 @@ type request struct {
 	body         any         // may be nil; a string or an upload is sent unchanged, anything else as JSON
 	change       bool
 	undo         string // the value of undoHeader, if any
-	fromMember   bool   // reject the response of a node that is in no cluster; see prefersMember
+	// avoid, if not nil, recognizes the response of a node that is used only after the others have had their turn.
+	avoid func(http.Header) bool
+}
+
+func (r request) publishes() bool {
+	return r.method == http.MethodPost && strings.HasPrefix(r.path, "/v1/events")
 }
 
 // call sends r, with failover, and decodes the response into out.
@@ -140,20 +145,28 @@ func (c *Client) call(ctx context.Context, r request, out any) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
-	r.fromMember = c.prefersMember(r)
+	r.avoid = c.avoided(r)
 	if !r.change && sizeOf(r.body) == 0 {
 		return c.readFirst(ctx, r, out)
 	}
 	return c.sendToLiveNode(ctx, r, func(address string, r request) error { return c.sendChange(ctx, address, r, out) })
 }
 
-var errNoMember = errors.New("the node is in no cluster")
+var errAvoided = errors.New("the node is draining, or in no cluster")
 
-// prefersMember reports whether a node responds to r from its local replica, and there is a choice of nodes. A node that
-// is in no cluster still describes the one that it last knew, so its response counts only if no member gives one.
-func (c *Client) prefersMember(r request) bool {
+// avoided returns the value for request.avoid. A node that is in no cluster still describes the one that it last knew, and
+// a draining node still takes events. Both serve only if no other node does.
+func (c *Client) avoided(r request) func(http.Header) bool {
 	local := c.config.Stale || r.path == "/v1/status" || r.path == "/v1/members"
-	return local && !r.change && len(c.config.Addresses) > 1
+	switch {
+	case len(c.config.Addresses) == 1:
+		return nil
+	case r.publishes():
+		return func(h http.Header) bool { return h.Get("Floe-Draining") == "true" }
+	case local && !r.change:
+		return func(h http.Header) bool { return h.Get("Floe-Member") == "false" }
+	}
+	return nil
 }
 
 func (c *Client) send(ctx context.Context, address string, r request, out any) error {
@@ -229,9 +242,10 @@ func (c *Client) start(ctx context.Context, address string, r request) (*http.Re
 		}
 		return nil, responseError(address, r, response)
 	}
-	if r.fromMember && response.Header.Get("Floe-Member") == "false" {
+	if r.avoid != nil && !r.change && r.avoid(response.Header) { // a change has taken effect
 		defer response.Body.Close()
-		return nil, &api.Error{Kind: api.NotReady, Message: address + ": " + errNoMember.Error(), Cause: errNoMember}
+		_, _ = io.CopyN(io.Discard, response.Body, 4096) // a connection is reused only after its response is read
+		return nil, &api.Error{Kind: api.NotReady, Message: address + ": " + errAvoided.Error(), Cause: errAvoided}
 	}
 	return response, nil
 }

@@ -19,7 +19,7 @@ type EventPublisher struct {
 // NewEventPublisher returns a publisher that uses the first node that accepts it.
 func (c *Client) NewEventPublisher(ctx context.Context) (*EventPublisher, error) {
 	p := &EventPublisher{client: c, rotation: c.newRotation()}
-	if err := c.selectNode(ctx, p.rotation, linesRequest("")); err != nil {
+	if err := c.selectNode(ctx, p.rotation, linesRequest(""), nil); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -30,7 +30,8 @@ func (p *EventPublisher) Publish(ctx context.Context, events []api.Publish) (int
 	body := &p.body
 	body.Reset()
 	lines := json.NewEncoder(body)
-	n, size := 0, 0
+	starts := []int{0} // of each event in body, and of the end
+	n := 0
 	for ; n < len(events); n++ {
 		err := checkEvent(events[n])
 		if err == nil {
@@ -42,9 +43,10 @@ func (p *EventPublisher) Publish(ctx context.Context, events []api.Publish) (int
 		if err != nil {
 			return 0, err
 		}
-		size = body.Len()
+		starts = append(starts, body.Len())
 	}
-	return p.client.publishBatch(ctx, p.rotation, linesRequest(""), linesRequest(body.String()[:size]), n)
+	rest := func(from int) request { return linesRequest(string(body.Bytes()[starts[from]:starts[n]])) }
+	return p.client.publishBatch(ctx, p.rotation, rest, n)
 }
 
 func linesRequest(body string) request {

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"floe/transport/http/api"
 )
 
 // firstResponse implements the rule for failover; see the package comment.
@@ -19,7 +21,7 @@ type firstResponse[T any] struct {
 	ask func(ctx context.Context, address string, r request, deadline time.Time) (T, error)
 	// use, if not nil, is called for one node at a time after it has responded. An error counts as that node's failure.
 	use func(address string, r request) error
-	// discard, if not nil, releases a result that came too late.
+	// discard is set if the result is a stream, and releases one that came too late.
 	discard func(T)
 }
 
@@ -34,8 +36,8 @@ type attempt[T any] struct {
 	err    error
 }
 
-// await tries the addresses, starting at from, and moves from to the one that served r. The caller must cancel ctx or
-// the attempt that it returns.
+// await tries the addresses, starting at from, and moves from to the one that served r or gave the final error. If the
+// result is a stream, the caller must cancel its attempt.
 func (f firstResponse[T]) await(ctx context.Context, from *rotation, r request) (*attempt[T], error) {
 	c := f.client
 	from.tried = time.Now()
@@ -80,16 +82,20 @@ func (f firstResponse[T]) await(ctx context.Context, from *rotation, r request) 
 			from.served = true
 			return a, nil
 		case !canFailOver(a.err):
+			from.next = a.index
 			return nil, a.err
 		case ctx.Err() != nil:
 			untried = nil
-		case errors.Is(a.err, errNoMember): // its response will do after the other nodes have had their turn
-			a.request.fromMember = false
+		case errors.Is(a.err, errAvoided): // its response will do after the other nodes have had their turn
+			a.request.avoid = nil
 			untried = append(untried, a)
 		}
 	}
 	var failed []error
 	for _, a := range all {
+		if r.publishes() && isKind(a.err, api.NoSpace) { // it says more than the refusal of a former member
+			return nil, a.err
+		}
 		if a.err != nil {
 			failed = append(failed, a.err)
 		}
@@ -102,7 +108,7 @@ func (f firstResponse[T]) begin(ctx context.Context, a *attempt[T], deadline tim
 	ctx, a.cancel = context.WithCancel(ctx)
 	go func() {
 		a.result, a.err = f.ask(ctx, a.address, a.request, deadline)
-		if a.err != nil {
+		if a.err != nil || f.discard == nil { // only an open stream still needs its context
 			a.cancel()
 		}
 		finished <- a
@@ -143,7 +149,7 @@ func (c *Client) sendToLiveNode(ctx context.Context, r request, send func(addres
 // requests waiting. The check for a file that changes nothing is therefore such a request.
 func (c *Client) checkHealth(ctx context.Context, address string, r request, _ time.Time) (reply, error) {
 	if r.change || sizeOf(r.body) == 0 {
-		return c.fetch(ctx, address, request{method: http.MethodGet, path: "/healthz"})
+		return c.fetch(ctx, address, request{method: http.MethodGet, path: "/healthz", avoid: r.avoid})
 	}
 	_, err := c.fetch(ctx, address, request{method: http.MethodGet, path: "/v1/members"})
 	if ctx.Err() == nil && !canFailOver(err) {

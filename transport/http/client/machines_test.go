@@ -18,11 +18,14 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/cluster/wake"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
+	"floe/transport/internal/diskfault"
 	"floe/transport/native"
+	"floe/transport/standing"
 )
 
 // latency is the time that data needs between a client and a node. It lets a fault fall between the steps of a call.
@@ -67,11 +70,14 @@ func (s *site) timesPublished(payload string) int {
 
 // machine is one node, and the line that leads to its HTTP port.
 type machine struct {
-	site    *site
-	node    *clustertest.Node
-	address string
-	process atomic.Pointer[process]
-	silence atomic.Pointer[chan struct{}] // if set, the machine sends and receives nothing until it is closed
+	site     *site
+	node     *clustertest.Node
+	address  string
+	process  atomic.Pointer[process]
+	silence  atomic.Pointer[chan struct{}] // if set, the machine sends and receives nothing until it is closed
+	former   atomic.Bool
+	changed  wake.Broadcast // of former
+	diskFull atomic.Bool    // it refuses events, as for a durable topic
 }
 
 // process is one run of a node.
@@ -152,8 +158,8 @@ func (m *machine) serve() {
 	hub.Tap(events)
 	m.site.running.Go(func() { events.Run(p.ctx) })
 	p.events.Store(events)
-	p.server = floehttp.New(floehttp.Config{Group: n, Nodes: nodesAPI{node: n}, Events: eventsAPI{m.site, events},
-		EventTraces: hub, Peers: n})
+	p.server = floehttp.New(floehttp.Config{Group: n, Nodes: nodesAPI{node: n}, Events: eventsAPI{m, events},
+		EventTraces: hub, Peers: n, Standing: m})
 	p.starting.Attach(p.server)
 	p.starting.Release()
 }
@@ -183,6 +189,33 @@ func (m *machine) cutOff() (heal func()) {
 	network.Isolate(m.node.Name, m.site.raft.Names()...)
 	return network.HealAll
 }
+
+// depart lets the node leave, or has another one remove it. Its process keeps running.
+func (m *machine) depart(leaves bool, other *machine) {
+	t := m.site.t
+	var err error
+	if leaves {
+		err = m.node.Leave(t.Context(), "operator")
+	} else {
+		_, err = other.node.Remove(t.Context(), m.node.Name, false, "operator")
+	}
+	if err != nil {
+		t.Errorf("depart: %v", err)
+	}
+	m.former.Store(true)
+	m.changed.Fire()
+}
+
+// Now, Changed and CatchUp implement standing.Source.
+func (m *machine) Now() standing.Standing {
+	if m.former.Load() {
+		return standing.Standing{Phase: standing.Former, Node: m.node.Name}
+	}
+	return standing.Standing{}
+}
+
+func (m *machine) Changed() <-chan struct{}    { return m.changed.Next() }
+func (*machine) CatchUp(context.Context) error { return nil }
 
 // restart stops the node gracefully, and starts it again.
 func (m *machine) restart(down, loading time.Duration) {
@@ -267,11 +300,17 @@ func (n nodesAPI) Ready() error { return n.node.Ready() }
 
 // eventsAPI implements http.Events.
 type eventsAPI struct {
-	site   *site
+	*machine
 	events *native.Native
 }
 
 func (e eventsAPI) Publish(ctx context.Context, p api.Publish) error {
+	if err := e.Now().Check(standing.Event); err != nil {
+		return err
+	}
+	if e.diskFull.Load() {
+		return diskfault.Mark(delivery.ErrNotAccepted)
+	}
 	if err := e.events.Publish(ctx, p.Topic, native.Message{Data: p.Data}); err != nil {
 		return err
 	}

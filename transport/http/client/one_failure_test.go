@@ -82,7 +82,7 @@ func TestCallsSurviveOneFailedMachine(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for range *failureRounds {
 		for _, call := range calls {
-			for _, fault := range []string{"killed", "frozen", "unreachable", "draining", "restarting", "cut off"} {
+			for _, fault := range []string{"killed", "frozen", "unreachable", "draining", "restarting", "cut off", "left", "removed", "disk full"} {
 				for _, when := range []string{beforeCall, duringCall, whileOpen} {
 					if when == whileOpen && !call.stream || fault == "cut off" && call.events {
 						continue
@@ -162,6 +162,10 @@ func (r *trial) strike(m *machine) (repair func()) {
 		if err := m.node.Drain(r.t.Context(), false, "test"); err != nil {
 			r.t.Errorf("drain: %v", err)
 		}
+	case "left", "removed":
+		m.depart(r.fault == "left", r.healthy)
+	case "disk full":
+		m.diskFull.Store(true)
 	case "restarting":
 		m.restart(300*time.Millisecond, r.loading)
 	}
@@ -180,7 +184,7 @@ const wanTimeout = 20 * time.Second
 
 // slowElection reports whether the cluster may be without a leader for longer than the default timeout.
 func (r *trial) slowElection() bool {
-	return r.timing == "wan" && r.leads && r.fault != "draining" && r.fault != "restarting"
+	return r.timing == "wan" && r.leads && r.fault != "draining" && r.fault != "restarting" && r.fault != "disk full"
 }
 
 // mayReachFailingNode reports whether the failing node may pass a health check, and then keep a request waiting.

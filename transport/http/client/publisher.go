@@ -16,8 +16,8 @@ const (
 )
 
 // Publisher publishes a sequence of events in acknowledged batches. It stays with
-// one node, which keeps their order, until that node fails. It is not safe for
-// concurrent use.
+// one node, which keeps their order, until that node fails, drains or cannot store
+// them. It is not safe for concurrent use.
 type Publisher struct {
 	client   *Client
 	batch    api.PublishBatch // without payloads
@@ -40,7 +40,7 @@ func (c *Client) NewPublisher(ctx context.Context, like api.Publish) (*Publisher
 	for key, value := range like.Context {
 		p.shared += len(key) + len(value)
 	}
-	if err := c.selectNode(ctx, p.rotation, p.request(nil)); err != nil {
+	if err := c.selectNode(ctx, p.rotation, p.request(nil), nil); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -51,44 +51,53 @@ func (c *Client) NewPublisher(ctx context.Context, like api.Publish) (*Publisher
 // been published, and the next call goes to the next node.
 func (p *Publisher) Publish(ctx context.Context, payloads [][]byte) (int, error) {
 	n := p.batchLen(payloads)
-	return p.client.publishBatch(ctx, p.rotation, p.request(nil), p.request(payloads[:n]), n)
+	return p.client.publishBatch(ctx, p.rotation, func(from int) request { return p.request(payloads[from:n]) }, n)
 }
 
-// selectNode moves r to the first node that accepts an empty batch.
-func (c *Client) selectNode(ctx context.Context, r *rotation, empty request) error {
+// selectNode moves r to the first node that accepts an empty batch, and for which use, if not nil, then succeeds.
+func (c *Client) selectNode(ctx context.Context, r *rotation, empty request, use func(address string, _ request) error) error {
 	ask := func(ctx context.Context, address string, empty request, deadline time.Time) (struct{}, error) {
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
 		return struct{}{}, c.sendBatch(ctx, address, empty)
 	}
-	_, err := firstResponse[struct{}]{client: c, ask: ask}.await(ctx, r, empty)
+	empty.avoid = c.avoided(empty)
+	_, err := firstResponse[struct{}]{client: c, ask: ask, use: use}.await(ctx, r, empty)
 	return err
 }
 
-// publishBatch implements [Publisher.Publish] for a batch of n events.
-func (c *Client) publishBatch(ctx context.Context, r *rotation, empty, batch request, n int) (int, error) {
-	// An empty batch goes first, so that no event is sent to a node that has already failed.
-	pass := func() error { return c.selectNode(ctx, r, empty) }
-	err := c.retry(ctx, r, pass(), pass)
-	if err != nil {
-		return 0, err
+// publishBatch implements [Publisher.Publish] for a batch of n events. rest returns the request for its events from an index
+// on. An empty batch goes first, so that no event is sent to a node that has already failed.
+func (c *Client) publishBatch(ctx context.Context, r *rotation, rest func(from int) request, n int) (int, error) {
+	accepted := 0
+	send := func(address string, _ request) error {
+		ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
+		defer cancel()
+		err := c.sendBatch(ctx, address, rest(accepted))
+		if refused, ok := errors.AsType[*api.Error](err); ok && refused.Line > 0 {
+			refused.Line = min(accepted+refused.Line, n) // counted from the start of the batch
+			accepted = max(0, refused.Line-1)
+		}
+		return err
 	}
-	sending, cancel := context.WithTimeout(ctx, c.config.Timeout)
-	defer cancel()
-	err = c.sendBatch(sending, c.config.Addresses[r.next], batch)
-	var refused *api.Error
+	pass := func() error { return c.selectNode(ctx, r, rest(n), send) }
+	err := pass()
+	if !isKind(err, api.NoSpace) { // full disks would outlast the timeout
+		err = c.retry(ctx, r, err, pass)
+	}
 	switch {
 	case err == nil:
 		return n, nil
-	case !errors.As(err, &refused):
-		return 0, err
-	case refused.Kind == api.UnknownOutcome:
+	case isKind(err, api.UnknownOutcome):
 		r.next++
 		return n, err
-	case errors.Is(err, errNoResponse): // the node failed just now and received nothing
-		return c.publishBatch(ctx, r, empty, batch, n)
 	}
-	return min(max(refused.Line-1, 0), n), err
+	return accepted, err
+}
+
+func isKind(err error, kind api.Kind) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Kind == kind
 }
 
 func (p *Publisher) batchLen(payloads [][]byte) int {

@@ -45,7 +45,7 @@ func (c *Client) skipIfSilent(address string, err error) {
 func (c *Client) retry(ctx context.Context, r *rotation, err error, pass func() error) error {
 	timeout := c.config.Timeout
 	until := time.Now().Add(timeout)
-	if part := timeout / time.Duration(len(c.config.Addresses)); !r.served && time.Since(r.tried) > part {
+	if part := timeout / time.Duration(max(1, len(c.config.Addresses))); !r.served && time.Since(r.tried) > part {
 		until = r.tried.Add(part + timeout)
 		r.until = until
 		defer func() { r.until = time.Time{} }()

@@ -101,7 +101,9 @@ func (s *Store) measure() (allowed int64, err error) {
 		return 0, err
 	}
 	s.space = space
-	s.capacity.Store(min(space.Allowed, max(0, s.config.SpoolBytes-s.beside.Load())))
+	configured := max(0, s.config.SpoolBytes-s.beside.Load())
+	s.diskBound.Store(space.Allowed < configured)
+	s.capacity.Store(min(space.Allowed, configured))
 	return space.Allowed, nil
 }
 

@@ -90,6 +90,18 @@ func (s *Store) Admit(bytes int64, mayWait bool) error {
 	return s.giveWay(bytes)
 }
 
+// DiskCaused reports whether an error of [Store.Admit] or [Log.CheckShare] is due to a disk that fails, or that has room for
+// that many bytes of no log. A full disk also shrinks the shares, so a log with a backlog meets its share first.
+func (s *Store) DiskCaused(refusal error, bytes int64) bool {
+	switch {
+	case errors.Is(refusal, ErrNoSpool), errors.Is(refusal, ErrStopped), errors.Is(refusal, errTooFast):
+		return false
+	case errors.Is(refusal, ErrFull) && s.failing.Load() == nil:
+		return s.diskBound.Load() && !s.fits(bytes)
+	}
+	return true
+}
+
 // admitNow leaves it to the securer to make room, and so has to tolerate a small excess.
 func (s *Store) admitNow(bytes, ahead int64) error {
 	switch {

@@ -56,6 +56,8 @@ type Store struct {
 	caches   atomic.Int64 // number of spans that have read ahead
 	lastID   atomic.Uint64
 
+	diskBound atomic.Bool // the free disk space sets capacity, rather than Config.SpoolBytes
+
 	// Each worker has a lane for its disk operations, a mutex if others use that lane too, and lists of its work.
 	keeper, syncer, committer, reader, deleter worker
 	writes, syncs, commits, reads, deletes     *lane

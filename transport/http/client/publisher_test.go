@@ -1,0 +1,141 @@
+package client_test
+
+import (
+	"encoding/json"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/memnet"
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+)
+
+// eventNode takes events until it has room for no more, and then refuses them.
+type eventNode struct {
+	room     int
+	refusal  api.Error
+	draining bool
+	want     string // the events that it should take
+
+	mu  sync.Mutex
+	got string
+}
+
+func (n *eventNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.draining {
+		w.Header().Set("Floe-Draining", "true")
+	}
+	var events [][]byte
+	for lines := json.NewDecoder(r.Body); lines.More(); {
+		var line struct {
+			Data     []byte
+			Payloads [][]byte
+		}
+		lines.Decode(&line)
+		events = append(events, line.Payloads...)
+		if line.Data != nil {
+			events = append(events, line.Data)
+		}
+	}
+	for i, event := range events {
+		if len(n.got) == n.room {
+			refusal := n.refusal
+			refusal.Line = i + 1
+			respond(http.StatusInsufficientStorage, api.ErrorBody{Error: &refusal})(w, r)
+			return
+		}
+		n.got += string(event)
+	}
+	respond(http.StatusOK, api.Done{})(w, r)
+}
+
+// waysToPublish each publish the events a to d, and return how many were accepted.
+var waysToPublish = map[string]func(*testing.T, *client.Client) (int, error){
+	"Publish": func(t *testing.T, c *client.Client) (int, error) {
+		for i, data := range []byte("abcd") {
+			if err := c.Publish(t.Context(), api.Publish{Topic: "A", Data: []byte{data}}); err != nil {
+				return i, err
+			}
+		}
+		return 4, nil
+	},
+	"Publisher": func(t *testing.T, c *client.Client) (int, error) {
+		p, err := c.NewPublisher(t.Context(), api.Publish{Topic: "A"})
+		mustSucceed(t, err)
+		return p.Publish(t.Context(), [][]byte{{'a'}, {'b'}, {'c'}, {'d'}})
+	},
+	"EventPublisher": func(t *testing.T, c *client.Client) (int, error) {
+		p, err := c.NewEventPublisher(t.Context())
+		mustSucceed(t, err)
+		var events []api.Publish
+		for _, data := range []byte("abcd") {
+			events = append(events, api.Publish{Topic: "A", Data: []byte{data}})
+		}
+		return p.Publish(t.Context(), events)
+	},
+}
+
+func TestRefusedEventsGoToAnotherNodeOnce(t *testing.T) {
+	fullDisk, fullShare, left := api.Error{Kind: api.NoSpace, Elsewhere: true}, api.Error{Kind: api.NoSpace}, api.Error{Kind: api.NoQuorum}
+	for way, publish := range waysToPublish {
+		for name, c := range map[string]struct {
+			nodes []*eventNode
+			fails api.Kind
+			takes time.Duration // at most
+		}{
+			"each node takes a part": {nodes: []*eventNode{{room: 1, refusal: fullDisk, want: "a"}, {room: 2, refusal: left, want: "bc"}, {room: 9, want: "d"}}},
+			"all disks fill up":      {nodes: []*eventNode{{room: 1, refusal: fullDisk, want: "a"}, {room: 2, refusal: fullDisk, want: "bc"}}, fails: api.NoSpace},
+			"all members are full":   {nodes: []*eventNode{{refusal: left}, {refusal: fullDisk}}, fails: api.NoSpace},
+			"a full share":           {nodes: []*eventNode{{room: 2, refusal: fullShare, want: "ab"}, {room: 9}}, fails: api.NoSpace},
+			"only a former member":   {nodes: []*eventNode{{refusal: left}}, fails: api.NoQuorum, takes: client.DefaultTimeout},
+			"a draining node":        {nodes: []*eventNode{{room: 9, draining: true}, {room: 9, want: "abcd"}}},
+			"only a draining node":   {nodes: []*eventNode{{room: 9, draining: true, want: "abcd"}, {refusal: fullDisk}}},
+		} {
+			memnet.Run(t, way+" "+name, func(t *testing.T) {
+				var addresses []string
+				for _, n := range c.nodes {
+					addresses = append(addresses, memnet.ServeHTTP(t, n).Listener.Addr().String())
+				}
+				start := time.Now()
+				accepted, err := publish(t, newClient(t, 0, addresses...))
+				if c.fails == "" {
+					mustSucceed(t, err)
+				} else if !hasKind(err, c.fails) {
+					t.Errorf("got %#v, want %s", err, c.fails)
+				}
+				taken := 0
+				for i, n := range c.nodes {
+					taken += len(n.got)
+					if n.got != n.want {
+						t.Errorf("node %d took %q, want %q", i, n.got, n.want)
+					}
+				}
+				if took := time.Since(start); accepted != taken || took > c.takes {
+					t.Errorf("%d events are reported after %v, and %d were taken", accepted, took, taken)
+				}
+			})
+		}
+	}
+}
+
+func TestCallAfterAnUnknownOutcomeGoesToTheNextNode(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		last := &eventNode{room: 9}
+		var addresses []string
+		for _, n := range []*eventNode{{refusal: api.Error{Kind: api.NoQuorum}}, {refusal: api.Error{Kind: api.UnknownOutcome}}, last} {
+			addresses = append(addresses, memnet.ServeHTTP(t, n).Listener.Addr().String())
+		}
+		p, err := newClient(t, 0, addresses...).NewPublisher(t.Context(), api.Publish{Topic: "A"})
+		mustSucceed(t, err)
+		if n, err := p.Publish(t.Context(), [][]byte{{'a'}, {'b'}}); n != 2 || !hasKind(err, api.UnknownOutcome) {
+			t.Errorf("got %d, %v", n, err)
+		}
+		if _, err := p.Publish(t.Context(), [][]byte{{'c'}}); err != nil || last.got != "c" {
+			t.Errorf("got %v, and the last node took %q", err, last.got)
+		}
+	})
+}
