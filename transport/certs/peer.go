@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strings"
 	"sync/atomic"
 )
 
@@ -46,7 +47,8 @@ func (c *Conn) RemoteAddr() net.Addr {
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.readUnlessRevoked(b)
 	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "remote error" { // a TLS alert, whose type is not exported
+	isAlert := errors.As(err, &op) && op.Op == "remote error" // the type of a TLS alert is not exported
+	if isAlert && strings.Contains(op.Err.Error(), "certificate") {
 		err = fmt.Errorf("%s rejects this node's certificate: %w", c.Conn.RemoteAddr(), err)
 	}
 	return n, err
