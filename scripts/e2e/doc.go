@@ -1,4 +1,4 @@
-// Package e2e holds the end-to-end tests of the built binary, in the packages ice, rmr, nats, cluster and web. Nodes
+// Package e2e holds the end-to-end tests of the built binary, in a package for each protocol or promise. Nodes
 // run as processes (scripts/floetest) and are driven by real clients (scripts/peers). Start reading at
 // internal/harness, which has the shared helpers.
 //

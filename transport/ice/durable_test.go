@@ -1,6 +1,7 @@
 package ice
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/client"
@@ -60,6 +62,44 @@ func TestRepliesAcknowledgeOnlyStoredEventsOfDurableTopics(t *testing.T) {
 			expect("3", delivery.ErrNotAccepted.Error(), 2)
 			time.Sleep(3 * time.Second)
 			expect("3", "", 3)
+		})
+	}
+}
+
+func TestPublisherIsSentAwayOnlyFromABadDiskAndToANodeWithRoom(t *testing.T) {
+	for name, c := range map[string]struct {
+		spoolBytes int64
+		room       bool
+		want       proto.MessageType
+	}{
+		"a bad disk":      {1 << 20, true, proto.MessageCloseConnection},
+		"only bad disks":  {1 << 20, false, proto.MessageReply},
+		"another refusal": {0, true, proto.MessageReply},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g, dir := newGroup(t, "IceStorm", makeTopics("a")...), filepath.Join(t.TempDir(), "spool")
+			g.must(t, fsm.RaiseVersion{Version: fsm.Version6}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
+				fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
+			budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: c.spoolBytes})
+			defer budget.Close()
+			publisher := startFace(t, g, func(config *Config) {
+				config.Hub = FromHub(delivery.New(delivery.Config{Group: g, Opener: stalledSenders{}, Budget: budget}))
+				config.RoomElsewhere = func(context.Context) bool { return c.room }
+			}).dial(t)
+			publish := func(want proto.MessageType) {
+				t.Helper()
+				publisher.send(request(1, obj("IceStorm", "a.publish"), "op", 0, nil))
+				if b, err := publisher.message(); err != nil || proto.MessageType(b[8]) != want {
+					t.Fatalf("got %q, %v; want a message of type %v", b, err, want)
+				}
+			}
+			publish(proto.MessageReply)
+			virtual.Wait()
+			if err := os.RemoveAll(dir); err != nil {
+				t.Fatal(err)
+			}
+			publish(proto.MessageReply) // the outcome of a failed sync is unknown, so the client must not repeat it
+			publish(c.want)
 		})
 	}
 }

@@ -66,6 +66,9 @@ type Config struct {
 	// Failing, if set, reports whether a subscription may be taken over because it is durable, and either its subscriber does
 	// not take events or the caller has the same proxy.
 	Failing func(ctx context.Context, topic topics.ID, s *topics.Subscription, sameProxy bool) bool
+	// RoomElsewhere, if set, reports whether another node can store durable events. Twoway publishers are then sent away
+	// while this node's disk refuses theirs.
+	RoomElsewhere func(ctx context.Context) bool
 	// Standing, if set, lets the node catch up before it denies a call.
 	Standing standing.Source
 	// Removed, if set, reports whether this node is no longer a member. Links from other clusters then leave it.

@@ -10,6 +10,7 @@ import (
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 	"floe/transport/internal/auth"
+	"floe/transport/internal/diskfault"
 )
 
 // impairable is a Group that can detect that this node cannot follow the leader while another node can. Ice clients
@@ -76,6 +77,16 @@ func (f *Face) catchUp(r *server.Request) func(context.Context) error {
 		err := f.config.Standing.CatchUp(ctx)
 		r.FailOver(err)
 		return err
+	}
+}
+
+// redirectPublisher makes a twoway publisher fail over if this node's disk has refused its event, and another node has room.
+func (f *Face) redirectPublisher(ctx context.Context, r *server.Request, refusal error) {
+	if r.Oneway() || !diskfault.Is(refusal) || f.config.RoomElsewhere == nil {
+		return
+	}
+	if f.config.RoomElsewhere(ctx) {
+		r.FailOver(refusal)
 	}
 }
 

@@ -64,7 +64,7 @@ func (f *Face) locateTopic(v *fsm.View, rest string) server.Servant {
 		return nil
 	}
 	if to := f.hub.Topic(t.Name); to != nil {
-		return &privatePublisher{topic: to, name: t.Name, subscriber: subscriber}
+		return &privatePublisher{face: f, topic: to, name: t.Name, subscriber: subscriber}
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func splitPrivate(g *topics.Graph, rest string) (*topics.Topic, topics.Identity)
 
 func (f *Face) locatePublisher(name string) server.Servant {
 	if t := f.hub.Topic(name); t != nil {
-		return &publisher{topic: t, name: name}
+		return &publisher{face: f, topic: t, name: name}
 	}
 	return nil
 }

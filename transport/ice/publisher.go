@@ -11,6 +11,7 @@ import (
 
 // publisher receives a topic's events. Every operation is treated as an event, even ice_ping.
 type publisher struct {
+	face  *Face
 	topic Topic
 	name  string
 }
@@ -22,7 +23,7 @@ func (p *publisher) Inline(*server.Request) bool { return true }
 func (p *publisher) Alive() bool { return p.topic.Alive() }
 
 // Dispatch publishes the request as an event.
-func (p *publisher) Dispatch(_ context.Context, r *server.Request, dst []byte) []byte {
+func (p *publisher) Dispatch(ctx context.Context, r *server.Request, dst []byte) []byte {
 	if refused := refuseEvent(r, dst); refused != nil {
 		return refused
 	}
@@ -30,7 +31,7 @@ func (p *publisher) Dispatch(_ context.Context, r *server.Request, dst []byte) [
 	keepUnlessOurs(p.topic, ev)
 	p.topic.Publish(ev, burst(r))
 	ev.Release()
-	return appendAccepted(dst, r)
+	return p.face.appendAccepted(ctx, dst, r)
 }
 
 // keepUnlessOurs prevents the reuse of a borrowed event, which other implementations of Topic may retain.
@@ -42,6 +43,7 @@ func keepUnlessOurs(t Topic, ev *delivery.Event) {
 
 // privatePublisher receives events for a single subscriber. They are not forwarded over links.
 type privatePublisher struct {
+	face       *Face
 	topic      Topic
 	name       string
 	subscriber topics.Identity
@@ -51,7 +53,7 @@ type privatePublisher struct {
 func (p *privatePublisher) Inline(*server.Request) bool { return true }
 
 // Dispatch hands the request to the subscriber as an event.
-func (p *privatePublisher) Dispatch(_ context.Context, r *server.Request, dst []byte) []byte {
+func (p *privatePublisher) Dispatch(ctx context.Context, r *server.Request, dst []byte) []byte {
 	if refused := refuseEvent(r, dst); refused != nil {
 		return refused
 	}
@@ -62,7 +64,7 @@ func (p *privatePublisher) Dispatch(_ context.Context, r *server.Request, dst []
 	if !p.topic.PublishTo(p.subscriber, ev, burst(r)) {
 		return proto.AppendNotExist(dst, proto.StatusObjectNotExist, &r.Request)
 	}
-	return appendAccepted(dst, r)
+	return p.face.appendAccepted(ctx, dst, r)
 }
 
 // burst returns the connection's Burst, which coalesces the sends for events from one read. It may be nil.
@@ -99,8 +101,9 @@ func checkAccepted(r *server.Request) error {
 
 // appendAccepted appends the reply to an accepted event. As in IceStorm, an unsupported encoding gets an error reply
 // even though the event is delivered.
-func appendAccepted(dst []byte, r *server.Request) []byte {
+func (f *Face) appendAccepted(ctx context.Context, dst []byte, r *server.Request) []byte {
 	if err := checkAccepted(r); err != nil {
+		f.redirectPublisher(ctx, r, err)
 		return server.AppendError(dst, r, err)
 	}
 	if r.Oneway() {

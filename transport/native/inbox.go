@@ -166,6 +166,21 @@ func (s *subscription) awaitsReplies() bool {
 	return inboxOf(s.Pattern) != "" || isAnyInbox(name) && !isInbox(name)
 }
 
+// AwaitsOnlyReplies reports whether the client subscribes to nothing but inboxes, and holds no event of a queue group.
+func (c *Client) AwaitsOnlyReplies() bool {
+	c.jobs.mu.Lock()
+	working := len(c.jobs.list) > 0
+	c.jobs.mu.Unlock()
+	c.native.mu.Lock()
+	defer c.native.mu.Unlock()
+	for _, s := range c.subs {
+		if !s.awaitsReplies() {
+			return false
+		}
+	}
+	return !working
+}
+
 // UnclaimedReplies returns the number of messages to inboxes that no subscription to their inbox received.
 func (n *Native) UnclaimedReplies() uint64 { return n.unclaimed.Load() }
 

@@ -22,6 +22,7 @@ type publisher struct {
 	asEvents  bool
 	uncounted int
 
+	refusal error  // see Refusal
 	current Msg    // the message that is being published as an event
 	target  []byte // scratch buffer for the subject of a topic that the event reaches
 }
@@ -67,6 +68,7 @@ func (p *publisher) HasReceipts(name []byte) bool {
 // Store publishes a request without its reply subject, for the caller to answer after [delivery.Burst.Confirm]. It returns
 // false if no subscriber gets the message, because it was refused or would reach no durable receiver.
 func (p *publisher) Store(name []byte, m *Msg) bool {
+	p.refusal = nil
 	p.router.from.queue.endLimits() // the publisher must get each receipt and refusal
 	if !bytes.Equal(name, p.subject) {
 		p.lookUp(name)
@@ -79,9 +81,13 @@ func (p *publisher) Store(name []byte, m *Msg) bool {
 	p.topic.StoreVia(ev, p.router.burst, (*messageSink)(p))
 	p.current = Msg{}
 	ev.Release()
-	provisional, _ := p.router.burst.Accepted(true) // the hub reports a refusal in the status
+	provisional, refusal := p.router.burst.Accepted(true)
+	p.refusal = refusal
 	return provisional
 }
+
+// Refusal returns the error with which a topic refused the message of the last call of Store, or nil.
+func (p *publisher) Refusal() error { return p.refusal }
 
 // Burst returns the burst of the client's messages, which has their outcome on durable topics.
 func (p *publisher) Burst() *delivery.Burst { return p.router.burst }

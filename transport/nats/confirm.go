@@ -13,6 +13,7 @@ import (
 type confirmation struct {
 	usedDurable bool // the client has published on a durable topic
 	unconfirmed bool // and has done so since the last sync
+	diskRefused bool // the disk has refused a request of the current read
 	pongsDue    int
 	// answersDue wait because a worker publishes its result before it acknowledges its input.
 	answersDue  []workerAnswer

@@ -145,7 +145,10 @@ func (c *conn) read() {
 			c.finish("", linger)
 		} else if !c.server.keepsClients() {
 			c.finish("", c.server.config.SendTimeout)
+		} else if c.diskRefused {
+			c.movePublisher()
 		}
+		c.diskRefused = false
 	}
 }
 

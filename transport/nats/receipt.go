@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
+	"time"
 
+	"floe/transport/internal/diskfault"
 	"floe/transport/native"
 )
 
@@ -12,16 +14,31 @@ import (
 type receipt struct{ subject, reply []byte }
 
 // publishForReceipt publishes a request that the node answers itself. "No responders" means that no subscriber gets it, so
-// the client can repeat it safely, and the connection stays.
+// the client can repeat it safely.
 func (c *conn) publishForReceipt(subject []byte, m *native.Msg) {
 	c.acknowledge()
 	c.accepted++
 	if !c.client.Store(subject, m) {
 		c.sendNoResponders(subject, m.Reply)
+		c.diskRefused = c.diskRefused || diskfault.Is(c.client.Refusal())
 		return
 	}
 	c.usedDurable, c.unconfirmed = true, true
 	c.receiptsDue = append(c.receiptsDue, receipt{subject, m.Reply})
+}
+
+// moveAfter is the age from which a connection is closed for a bad disk. It limits the reconnects while all disks are full.
+const moveAfter = 10 * time.Second
+
+// movePublisher closes the connection after the disk has refused one of its requests, so that the client uses another node.
+// A subscriber or a worker stays: with all disks full, it would keep losing the events that free the space.
+func (c *conn) movePublisher() {
+	s := c.server
+	if time.Since(c.Info().Since) < moveAfter || !c.client.AwaitsOnlyReplies() || len(s.connectURLs(s.config.Group.View())) == 0 {
+		return
+	}
+	s.gate.Warn("the disk refuses durable events, so a publisher is sent to another node", "peer", c.tcp.RemoteAddr())
+	c.finish("", s.config.SendTimeout)
 }
 
 func (c *conn) sendReceipts(receipts []receipt) {

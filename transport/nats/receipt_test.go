@@ -251,3 +251,53 @@ func TestQueueLimitsDropNoReceiptAndNoRefusal(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAPublisherIsSentAwayFromABadDisk(t *testing.T) {
+	for name, c := range map[string]struct {
+		before               string
+		young, alone, unread bool // unread: the topic has no receiver
+		holdsJob, closed     bool
+	}{
+		"a publisher":       {closed: true},
+		"a new connection":  {young: true},
+		"no other node":     {alone: true},
+		"another refusal":   {unread: true},
+		"a subscriber":      {before: "SUB news 2|"},
+		"an inbox observer": {before: "SUB _INBOX.*.x 2|"},
+		"a draining worker": {before: "SUB a w 2|UNSUB 2 1|", holdsJob: true},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			n := startDurable(t, 1<<20)
+			n.declare(withReceipts("a"))
+			n.declare(withReceipts("b"))
+			n.do(fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "unread"}, fsm.SetPolicy{Policy: withReceipts("unread")}}})
+			if !c.alone {
+				n.do(fsm.SetMember{Member: fsm.Member{ID: "n2", Supports: fsm.ProgramVersion, Addresses: map[string][]string{Listener: {"n2:4222"}}}})
+			}
+			client := n.requester("")
+			client.talk(c.before+"PING|", "PONG|")
+			n.requester("").talk(request("a", 1), receiptFor("a", 1))
+			if c.holdsJob {
+				client.message()
+			}
+			n.breakSpool("b")
+			n.requester("").talk(request("b", 2), "-ERR '"+refusalPrefix+delivery.ErrNotSynced.Error())
+			time.Sleep(moveAfter)
+			if c.young {
+				client = n.requester("")
+			}
+			topic := "b"
+			if c.unread {
+				topic = "unread"
+			}
+			client.talk(request(topic, 3), noResponders(topic, 3))
+			if c.closed {
+				client.talk("", "$")
+				return
+			}
+			time.Sleep(moveAfter) // the refusal has no later effect either
+			client.talk("PING|", "PONG|")
+			client.talk("PING|", "PONG|")
+		})
+	}
+}

@@ -21,8 +21,10 @@ type Replicated interface {
 }
 
 // FailOver, unless reason is nil, makes the client retry the request at another endpoint: the reply is dropped and the
-// connection closes gracefully. The request must have had no effect and must not run inline. FailOver reports whether
-// the client will retry, which it never does for a oneway request.
+// connection closes gracefully. The request must have had no effect. FailOver reports whether the client will retry,
+// which it never does for a oneway request.
+//
+// An inline request must still append its reply. A client gets that if it has come back, and so has no other endpoint.
 func (r *Request) FailOver(reason error) bool {
 	if reason == nil || r.Oneway() {
 		return false

@@ -54,7 +54,7 @@ func (ln *listener) accept(socket net.Conn) {
 		defer ln.wg.Done()
 		defer ln.gate.Release(socket)
 		defer ln.leave(c)
-		if ln.server.diverted.refuses(c.addr) {
+		if ln.server.diverted.refuses(c.addr) || ln.server.redirects.takeRetry(c.addr) {
 			c.socket.Close()
 			return
 		}

@@ -81,7 +81,14 @@ func (c *conn) batch(ctx context.Context, body []byte) error {
 
 // dispatch runs the current request and buffers its reply. s is nil if the object does not exist.
 func (c *conn) dispatch(ctx context.Context, s Servant) {
+	before := len(c.replies)
 	c.replies = c.listener.server.execute(ctx, s, &c.request, c.replies)
+	if reason := c.request.failOver; reason != nil {
+		c.request.failOver = nil
+		if retries := c.redirect(reason); retries {
+			c.replies = c.replies[:before]
+		}
+	}
 }
 
 // execute runs r and appends its reply, unless r is oneway. to is nil if the object does not exist.

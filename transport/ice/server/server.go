@@ -39,10 +39,11 @@ type Server struct {
 	cancel context.CancelFunc
 	slots  chan struct{} // semaphore for the requests that run in their own goroutine
 
-	wg       sync.WaitGroup // counts the heartbeat goroutine
-	draining atomic.Bool
-	diverted diverted
-	accepted wake.Signal // notified when a connection is added
+	wg        sync.WaitGroup // counts the heartbeat goroutine
+	draining  atomic.Bool
+	diverted  diverted
+	redirects redirects
+	accepted  wake.Signal // notified when a connection is added
 
 	keptBytes atomic.Int64 // see keptBytesMax
 

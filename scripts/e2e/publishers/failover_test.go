@@ -1,0 +1,126 @@
+// Package publishers tests that each kind of publisher leaves a node that cannot take its durable events.
+package publishers
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"floe/scripts/e2e/internal/harness"
+	"floe/scripts/floetest"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+// All publishers start at n1. They resume at another node without an operator, and each confirmed event arrives.
+func TestPublishersLeaveANodeThatCannotTakeEvents(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]struct {
+		strike, repair func(*site) // repair follows the failover, and frees the events that wait on n1
+		settings       settings
+		// unknown is the number of calls over HTTP or Ice that may fail, because their outcome is unknown.
+		unknown int
+	}{
+		"killed": {
+			strike:  func(s *site) { s.first.Kill() },
+			repair:  func(s *site) { s.first.Start("--join", s.PeersWithout(s.first)) },
+			unknown: 1,
+		},
+		"frozen": {
+			strike: func(s *site) { s.first.Signal(syscall.SIGSTOP) },
+			repair: func(s *site) { s.first.Signal(syscall.SIGCONT) },
+			// By default, these libraries take minutes to give up a silent connection.
+			settings: settings{
+				nats: []nats.Option{nats.PingInterval(pingInterval)},
+				ice:  []string{"--Ice.ACM.Client.Timeout=10", "--Ice.Override.ConnectTimeout=5000"},
+			},
+			unknown: 1,
+		},
+		"drained":    {strike: func(s *site) { s.first.Must("drain") }},
+		"left":       {strike: func(s *site) { s.first.Must("leave") }, unknown: 1},
+		"removed":    {strike: func(s *site) { s.Nodes[1].Must("remove", s.first.ID) }, unknown: 1},
+		"full disk":  {strike: func(s *site) { s.fillDisk(s.first) }, settings: settings{smallDisks: true}, unknown: 1},
+		"lost spool": {strike: (*site).loseSpool, unknown: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startSite(t, fault.settings)
+			w := s.startWorker(s.Nodes[2])
+			all := s.startPublishers()
+			first := w.awaitOneOrigin(all)
+			fault.strike(s)
+			for _, p := range all {
+				w.awaitOtherOrigin(p, first)
+			}
+			for _, p := range all {
+				p.stop()
+			}
+			if fault.repair != nil {
+				fault.repair(s)
+			}
+			for _, p := range all {
+				w.awaitConfirmed(p)
+				confirmed, failures := p.results()
+				t.Logf("%s: %d confirmed, %d failed", p.topic, len(confirmed), len(failures))
+				if len(failures) > fault.unknown && p.topic != "nats" { // a NATS connection first has to be old enough
+					t.Errorf("%s failed %d times: %q", p.topic, len(failures), failures)
+				}
+			}
+		})
+	}
+}
+
+// loseSpool puts a file in the place of n1's spool.
+func (s *site) loseSpool() {
+	spool := filepath.Join(s.first.Dir, "spool")
+	floetest.Eventually(s.t, floetest.Patience, func() error { // the node may create the directory again in between
+		return errors.Join(os.RemoveAll(spool), os.WriteFile(spool, nil, 0o600))
+	})
+}
+
+func TestWithAllDisksFullPublishersAreRefusedAndWorkersEmptyTheBacklog(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, settings{smallDisks: true})
+	all := s.startPublishers()
+	floetest.Eventually(t, floetest.Patience, func() error {
+		backlogs, err := s.first.Client(floetest.Patience).Groups(t.Context())
+		for _, g := range backlogs.Groups {
+			if g.Backlog < enough {
+				return fmt.Errorf("%s has a backlog of %d", g.Topic, g.Backlog)
+			}
+		}
+		return err
+	})
+	for _, n := range s.Nodes {
+		s.fillDisk(n)
+	}
+	for _, p := range all {
+		floetest.Eventually(t, floetest.Patience, func() error {
+			_, failures := p.results()
+			if len(failures) == 0 || !strings.Contains(failures[len(failures)-1], p.refusal) {
+				return fmt.Errorf("%s has no refusal: %q", p.topic, failures)
+			}
+			return nil
+		})
+	}
+	w := s.startWorker(s.first)
+	for _, p := range all {
+		w.awaitConfirmed(p)
+	}
+	for _, p := range all {
+		p.stop()
+		w.awaitConfirmed(p)
+		confirmed, failures := p.results()
+		t.Logf("%s: %d confirmed, %d failed", p.topic, len(confirmed), len(failures))
+		for _, failure := range failures {
+			if !strings.Contains(failure, "the spool is full") && !strings.Contains(failure, "no space") && p.topic != "nats" {
+				t.Errorf("%s failed without naming the cause: %s", p.topic, failure)
+			}
+		}
+	}
+}

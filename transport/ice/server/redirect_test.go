@@ -1,0 +1,55 @@
+package server
+
+import (
+	"io"
+	"slices"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/syncbuf"
+	"floe/transport/ice/proto"
+)
+
+// inlineObjects makes the client of each inline request fail over.
+type inlineObjects struct{ outdatedObjects }
+
+func (o inlineObjects) Locate(proto.Identity) Servant { return o }
+func (inlineObjects) Inline(*Request) bool            { return true }
+
+func TestInlineFailOverRefusesOneRetryAndServesAClientThatComesBack(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		l := memnet.Listen(t)
+		h := &harness{Server: New(Config{Objects: inlineObjects{}}), addr: l.Addr().String(), log: &syncbuf.Buffer{}, done: make(chan error, 1)}
+		go func() { h.done <- h.Serve(l, Transport{Name: "tcp"}) }()
+		t.Cleanup(func() { h.shutdown(t) })
+		event := call(1, "topic", "event", proto.ModeNormal, nil)
+		wantRefusal := func() {
+			t.Helper()
+			c := memnet.Dial(t, h.addr)
+			defer c.Close()
+			if _, err := io.ReadFull(c, make([]byte, proto.HeaderSize)); err == nil {
+				t.Error("the client's retry was accepted by the same server")
+			}
+		}
+		first, neighbor := h.dial(t), h.dial(t)
+		time.Sleep(time.Millisecond)
+		first.send(slices.Concat(event, event))
+		first.want(proto.MessageCloseConnection)
+		wantRefusal()
+
+		returned := h.dial(t)
+		time.Sleep(redirectEvery / 2)
+		neighbor.send(event)
+		neighbor.want(proto.MessageCloseConnection)
+		wantRefusal()
+		returned.send(event)
+		returned.want(proto.MessageReply)
+
+		time.Sleep(redirectEvery / 2)
+		returned.send(event)
+		returned.want(proto.MessageCloseConnection)
+		time.Sleep(divertFor) // this time it has gone elsewhere
+		h.dial(t)
+	})
+}
