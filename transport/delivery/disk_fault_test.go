@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"errors"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -19,7 +18,6 @@ func TestRefusalIsMarkedOnlyIfTheDiskHasCausedIt(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		prepare func(*durableRun)
-		size    int
 		marked  bool
 	}{
 		"a full disk": {marked: true, prepare: func(run *durableRun) { run.disk.Resize(1) }},
@@ -37,7 +35,9 @@ func TestRefusalIsMarkedOnlyIfTheDiskHasCausedIt(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			fillShare(run)
 		}},
-		"an event over --spool-bytes": {size: 1 << 20, prepare: func(*durableRun) {}},
+		"an event over --spool-bytes": {prepare: func(run *durableRun) {
+			run.syncedRun = startOn(run.t, run.g, BudgetConfig{SpoolDir: "spool", SpoolBytes: 16 << 10}, crashfs.New())
+		}},
 		"no spool": {prepare: func(run *durableRun) {
 			run.syncedRun = startOn(run.t, run.g, BudgetConfig{}, crashfs.New())
 		}},
@@ -47,7 +47,7 @@ func TestRefusalIsMarkedOnlyIfTheDiskHasCausedIt(t *testing.T) {
 				run.acknowledged("a", 0, 1)
 				c.prepare(run)
 				time.Sleep(2 * time.Second) // the free space is measured again
-				a, ev := run.Topic("a"), event(strings.Repeat("e", 20_000+c.size), nil)
+				a, ev := run.Topic("a"), numberedEvent(0, 20_000)
 				published := a.PublishAndConfirm(t.Context(), ev)
 				replayed := a.Redeliver(t.Context(), Recipient{Identity: topics.Identity{Name: "s"}}, ev)
 				for _, err := range []error{published, replayed} {
