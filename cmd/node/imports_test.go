@@ -53,6 +53,7 @@ var allowed = map[string]string{
 	"transport/wire":         "transport/internal/... transport/seldom transport/socket transport/resolve cluster/wake",
 
 	"transport/internal/auth":    "fsm topics/access transport/certs",
+	"transport/internal/icelink": "topics transport/ice/proto",
 	"transport/internal/proxies": "transport/ice/proto",
 
 	"cluster":             "fsm cluster/atomicfile cluster/datadir cluster/finding cluster/logstore cluster/wake cluster/internal/...",
