@@ -61,8 +61,7 @@ func (n *Node) beginJoin(ctx context.Context, address, from string) error {
 			return nil
 		}
 		if moved && other.Cluster == n.life.Cluster() && other.ID != n.ID() {
-			n.peers.Probe(ctx, []string{address}, nil) // records the addresses that the other node knows
-			return nil
+			return nil // the hello has told the other node where this one is
 		}
 		if err := n.checkMayJoin(state, address, other); err != nil {
 			return err
