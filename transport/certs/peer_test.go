@@ -229,3 +229,36 @@ func TestPeerClientRejectsInvalidServers(t *testing.T) {
 }
 
 func pairOf(f certs.Files) (cert, key string) { return f.Cert, f.Key }
+
+// corruptingConn changes the last byte of each write while corrupt is set.
+type corruptingConn struct {
+	net.Conn
+	corrupt bool
+}
+
+func (c *corruptingConn) Write(b []byte) (int, error) {
+	if c.corrupt {
+		b[len(b)-1]++
+	}
+	return c.Conn.Write(b)
+}
+
+func TestCorruptedRecordIsNoRejectedCertificate(t *testing.T) {
+	ca := newTestCA(t, "demo")
+	port := peerPort(t, ca.node("n1", time.Hour), io.Discard)
+	tcp, err := net.Dial("tcp", port.Advertised())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tcp.Close()
+	line := &corruptingConn{Conn: tcp}
+	conn := ca.node("n2", time.Hour).Dialled(line, port.Advertised())
+	if _, err := conn.Write(nil); err != nil { // the handshake
+		t.Fatal(err)
+	}
+	line.corrupt = true
+	conn.Write([]byte("x"))
+	if _, err := io.ReadAll(conn); err == nil || !strings.Contains(err.Error(), "bad record MAC") || strings.Contains(err.Error(), "certificate") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -17,7 +17,9 @@ import (
 
 	"floe/cluster"
 	"floe/topics"
+	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/internal/diskfault"
 )
 
 // constants returns a package's string constants whose lower-cased names start with prefix, keyed by name.
@@ -81,6 +83,7 @@ func TestLocalNoSpaceErrorAllowsFailover(t *testing.T) {
 	full := &cluster.Refused{Code: cluster.CodeNoSpace, Text: "node n3: no space", Elsewhere: true}
 	for err, want := range map[error]bool{
 		full: true, fmt.Errorf("part 2: %w", full): true, &cluster.Refused{Code: cluster.CodeNoSpace}: false, &cluster.Unknown{Cause: full}: false,
+		diskfault.Mark(delivery.ErrNotAccepted): true, delivery.ErrNotAccepted: false, delivery.ErrNotSynced: false,
 	} {
 		if got := wireError(err); got.Elsewhere != want {
 			t.Errorf("%v: got %+v", err, got)

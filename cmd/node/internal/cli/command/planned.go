@@ -177,8 +177,10 @@ func ChangeText(c api.Change) string {
 			return fmt.Sprintf("~ %s to %s with cost %d%s, was %d%s", c.From, c.To, c.Cost, atText(c.At), c.Was, atText(c.WasAt))
 		}
 		return fmt.Sprintf("~ %s to %s with cost %d, was %d", c.From, c.To, c.Cost, c.Was)
+	case "unlink":
+		return fmt.Sprintf("- %s to %s%s", c.From, c.To, atText(c.At))
 	}
-	return fmt.Sprintf("- %s to %s%s", c.From, c.To, atText(c.At))
+	return fmt.Sprintf("~ %s to %s: %q, a kind of change that only a newer floe command can describe", c.From, c.To, c.Op)
 }
 
 func atText(address string) string {
