@@ -139,3 +139,31 @@ func TestCallAfterAnUnknownOutcomeGoesToTheNextNode(t *testing.T) {
 		}
 	})
 }
+
+func TestEventIsNotRepeatedIfItsNodeBeginsToDrain(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		first, second := &eventNode{room: 9, draining: true}, &eventNode{room: 9}
+		c := newClient(t, 0, serve(t, first.ServeHTTP), serve(t, second.ServeHTTP)) // the health checks show no drain
+		if err := c.Publish(t.Context(), api.Publish{Topic: "A", Data: []byte("a")}); err != nil || first.got != "a" || second.got != "" {
+			t.Errorf("got %v, and the nodes took %q and %q", err, first.got, second.got)
+		}
+	})
+}
+
+func TestOtherCallsStayAtADrainingNode(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		draining := memnet.ServeHTTP(t, &eventNode{draining: true}).Listener.Addr().String()
+		_, err := newClient(t, 0, draining, serve(t, failure(api.Internal, "the wrong node"))).Drain(t.Context(), true)
+		mustSucceed(t, err)
+	})
+}
+
+func TestPublisherThatMayNotPublishIsNotCreated(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := newClient(t, 0, serve(t, failure(api.Forbidden, "denied")))
+		_, err := c.NewPublisher(t.Context(), api.Publish{Topic: "A"})
+		wantKind(t, err, api.Forbidden, "denied")
+		_, err = c.NewEventPublisher(t.Context())
+		wantKind(t, err, api.Forbidden, "denied")
+	})
+}

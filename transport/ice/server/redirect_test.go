@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"io"
 	"slices"
 	"testing"
@@ -11,11 +12,18 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// inlineObjects makes the client of each inline request fail over.
+// inlineObjects makes the client of each request to "topic" fail over.
 type inlineObjects struct{ outdatedObjects }
 
 func (o inlineObjects) Locate(proto.Identity) Servant { return o }
 func (inlineObjects) Inline(*Request) bool            { return true }
+
+func (o inlineObjects) Dispatch(ctx context.Context, r *Request, dst []byte) []byte {
+	if r.Identity.Name == "topic" {
+		return o.outdatedObjects.Dispatch(ctx, r, dst)
+	}
+	return proto.AppendEmptyReply(dst, r.ID, proto.Encoding11)
+}
 
 func TestInlineFailOverRefusesOneRetryAndServesAClientThatComesBack(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
@@ -34,7 +42,8 @@ func TestInlineFailOverRefusesOneRetryAndServesAClientThatComesBack(t *testing.T
 		}
 		first, neighbor := h.dial(t), h.dial(t)
 		time.Sleep(time.Millisecond)
-		first.send(slices.Concat(event, event))
+		first.send(slices.Concat(event, call(2, "ordinary", "event", proto.ModeNormal, nil), event))
+		first.want(proto.MessageReply) // that event has taken effect, and must not be retried
 		first.want(proto.MessageCloseConnection)
 		wantRefusal()
 
