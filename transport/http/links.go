@@ -79,7 +79,15 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 	if err != nil {
 		return api.Link{}, err
 	}
+	graph := s.replica.View().Graph
+	namesake := replacesNamesake(graph, op)
+	if namesake {
+		op.Replace = false
+	}
 	if _, err := s.replica.propose(ctx, r, op); err != nil {
+		if namesake {
+			err = explainNamesake(graph, op.From, op.To, err)
+		}
 		return api.Link{}, hintUnknownCluster(op.To, err)
 	}
 	if req.Messages {

@@ -13,13 +13,19 @@ import (
 // changeEach changes links between local topics in order until one change fails.
 func (s *linkService) changeEach(ctx context.Context, r *http.Request, req api.LinkChanges) ([]api.ChangeOutcome, error) {
 	ops, graph := make([]fsm.Op, len(req.Changes)), s.replica.View().Graph
+	namesakes := map[int]bool{}
 	for i, c := range req.Changes {
 		if c.At != "" || c.WasAt != "" {
 			return nil, errorf(api.BadRequest, "a batch links only local topics; POST /v1/links takes an address")
 		}
 		switch c.Op {
 		case "link", "cost":
-			ops[i] = fsm.Link{From: c.From, To: c.To, Cost: c.Cost, Replace: c.Op == "cost"}
+			op := fsm.Link{From: c.From, To: c.To, Cost: c.Cost, Replace: c.Op == "cost"}
+			if replacesNamesake(graph, op) {
+				namesakes[i] = true
+				op.Replace = false
+			}
+			ops[i] = op
 		case "unlink":
 			ops[i] = fsm.Unlink{From: c.From, Target: linktarget.Local(graph, c.To)}
 		default:
@@ -27,6 +33,14 @@ func (s *linkService) changeEach(ctx context.Context, r *http.Request, req api.L
 		}
 	}
 	_, outcomes, err := s.replica.proposeUntilFailure(ctx, r, ops)
+	if err != nil && namesakes[0] {
+		return nil, explainNamesake(graph, req.Changes[0].From, req.Changes[0].To, err)
+	}
+	for i, outcome := range outcomes {
+		if outcome.Error != nil && namesakes[i] {
+			outcomes[i].Error = wireError(explainNamesake(graph, req.Changes[i].From, req.Changes[i].To, outcome.Error))
+		}
+	}
 	return outcomes, err
 }
 

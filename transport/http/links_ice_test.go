@@ -122,3 +122,32 @@ func TestCostChangesWhileTheOtherClusterIsDown(t *testing.T) {
 		}
 	})
 }
+
+func TestLocalLinkDoesNotReplaceALinkToItsNamesake(t *testing.T) {
+	w, _, _ := teamFixture(t)
+	w.group.Must(fsm.Link{From: "a.x", Remote: iceTarget("IceStorm", "secret", "@one")})
+	const (
+		single = `POST /v1/links {"from":"a.x","to":"secret","replace":true}`
+		batch  = `POST /v1/links/batch {"changes":[`
+		cost   = `{"op":"cost","from":"a.x","to":"secret"}]}`
+	)
+	target := func() *topics.Remote {
+		return w.group.View().Graph.FindLink("a.x", icelink.Identity("IceStorm", "secret")).Remote
+	}
+	for _, c := range []struct{ token, request, want string }{
+		{"root", single, "same Ice identity"},
+		{"team", single, "lacks publish"},
+		{"root", `POST /v1/links {"from":"a.x","to":"secret"}`, "link_exists"},
+		{"root", batch + cost, "same Ice identity"},
+		{"root", batch + `{"op":"link","from":"a.x","to":"a.x"},` + cost, "same Ice identity"},
+	} {
+		got := w.withToken(t, c.token, c.request)
+		if !strings.Contains(got, c.want) || target() == nil {
+			t.Fatalf("%+v: got %s and the target %+v", c, got, target())
+		}
+	}
+	got := w.withToken(t, "root", batch+`{"op":"unlink","from":"a.x","to":"secret"},`+cost)
+	if target() != nil {
+		t.Errorf("no local link after an unlink: %s", got)
+	}
+}
