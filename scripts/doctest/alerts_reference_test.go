@@ -35,7 +35,7 @@ A node that does not respond has the code 'node' only in 'floe status'. 'FloeNod
 ## Warning codes
 
 A warning sets 'floe_warning' to 1 for its code. It does not fail 'floe status --check', and only 'backlog' raises an alert, 'FloeEventsWait'.
-While a queue group's events wait at that node, the group's own alert fires instead.
+While the events of a queue group wait at that node, the alert for that group fires instead.
 
 | Code | What is wrong | What is at risk | What to do first |
 | --- | --- | --- | --- |

@@ -63,6 +63,15 @@ type Status struct {
 	UptimeSeconds float64 `json:"uptime_seconds"`
 	// Certificate describes the responding node's certificate, if it has one.
 	Certificate *Certificate `json:"certificate,omitempty"`
+	// Totals is absent for a caller with a grant, and on nodes of v0.11.0 and earlier.
+	Totals *StatusTotals `json:"totals,omitempty"`
+}
+
+// StatusTotals counts the links, routes and MEIDs of the responding node's replica, including derived ones.
+type StatusTotals struct {
+	Links  int `json:"links"`
+	Routes int `json:"routes"`
+	MEIDs  int `json:"meids"`
 }
 
 // StatusFinding is a problem or a warning.

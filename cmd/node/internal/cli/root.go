@@ -87,7 +87,12 @@ func add(parents map[string]*cobra.Command, c *command.Spec, std command.Process
 	if c.Run == nil {
 		cmd.Args = knownCommand
 		cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-			return command.Usagef("%s needs a subcommand", cmd.CommandPath())
+			var names []string
+			for _, sub := range cmd.Commands() {
+				names = append(names, sub.Name())
+			}
+			slices.Sort(names)
+			return command.Usagef("%s needs a subcommand: %s", cmd.CommandPath(), strings.Join(names, ", "))
 		}
 		return
 	}

@@ -19,7 +19,7 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	}
 	parent := strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()))
 	hint := commandHint(Commands(), parent, args[0])
-	if parent == "" && len(args) > 1 { // "topic list" is read as "topics list"
+	if parent == "" && len(args) > 1 { // "topic create" is read as "topics create"
 		hint = cmp.Or(synonymHint(args[0]+"s", args[1]), hint)
 	}
 	if parent == "" && hasWord("stop shutdown", args[0]) {
@@ -33,7 +33,7 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 func commandHint(commands []*command.Spec, parent, word string) string {
 	var siblings, meant []string
 	for _, c := range commands {
-		if c.Parent == parent {
+		if c.Parent == parent && mayBeTypoOf(word, c.Name) {
 			siblings = append(siblings, c.Name)
 		}
 		if isMeantBy(c, parent, strings.ToLower(word)) {
@@ -43,7 +43,17 @@ func commandHint(commands []*command.Spec, parent, word string) string {
 	return cmp.Or(command.Suggestion(meant), command.DidYouMean(word, slices.Values(siblings)))
 }
 
-// synonymHint is for a word that a command cannot take as an argument, as in "topics list".
+// removingVerbs are the names of the commands that remove or overwrite something.
+const removingVerbs = "del destroy discard disconnect drain forget leave recover remove restore revert revoke scale-down unlink unsubscribe"
+
+// mayBeTypoOf reports whether a similar spelling is a reason to suggest the command name. If that command removes
+// something, word must have the same letters, because a question such as "remote" or "recent" is similar too.
+func mayBeTypoOf(word, name string) bool {
+	letters := func(s string) string { return string(slices.Sorted(slices.Values([]byte(strings.ToLower(s))))) }
+	return !hasWord(removingVerbs, name) || letters(word) == letters(name)
+}
+
+// synonymHint is for a word that a command cannot take as an argument, as in "topics create".
 func synonymHint(path, word string) string {
 	var meant []string
 	for _, c := range Commands() {

@@ -19,15 +19,16 @@ func TestSynonymsGetSuggestions(t *testing.T) {
 		"snapshot":             "backup",
 		"health":               "status or ready",
 		"help nodes":           "members",
-		"routes list":          "routes show",
+		"routes print":         "routes show",
 		"routes validate f":    "routes check",
 		"token create x":       "token add",
 		"meid rm x":            "meid del",
-		"routes remove x":      "routes forget",
+		"routes remove x":      "routes load",
+		"routes del x":         "routes load",
+		"cluster join h":       "join",
+		"destory A":            "destroy or history",
 		"token forget x":       "token remove",
 		"access remove x":      "access revoke",
-		"topics list":          "topics",
-		"topic list":           "topics",
 		"topic create A":       "create",
 		"pub A x --header k=v": "--context",
 		"topics create A":      "create",
@@ -58,5 +59,28 @@ func TestStopIsExplainedAndNotTakenForTop(t *testing.T) {
 	code, _, errs := clitest.RunCancelled(t, nil, "stop")
 	if code != 2 || !strings.Contains(errs, "SIGTERM") || strings.Contains(errs, "did you mean") {
 		t.Errorf("exit code %d, stderr %q", code, errs)
+	}
+}
+
+func TestQuestionsSuggestNoRemoval(t *testing.T) {
+	for word, removal := range map[string]string{"learn": "leave", "remote": "remove", "removed": "remove", "recent": "revert"} {
+		if hint := commandHint(Commands(), "", word); strings.Contains(hint, removal) {
+			t.Errorf("floe %s%s", word, hint)
+		}
+	}
+}
+
+func TestAliasesNameCommandsAndHideNone(t *testing.T) {
+	paths := map[string]bool{}
+	for _, c := range Commands() {
+		paths[c.Path()] = true
+		if got := strings.Join(expandAlias(strings.Fields(c.Path())), " "); got != c.Path() {
+			t.Errorf("floe %s runs floe %s", c.Path(), got)
+		}
+	}
+	for _, a := range aliases {
+		if !paths[a.path] {
+			t.Errorf("there is no command %q", a.path)
+		}
 	}
 }

@@ -50,6 +50,8 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 	st := f.cluster.Status(ctx)
 	asking.Wait()
 	view := f.cluster.View()
+	links, _ := view.Graph.Totals()
+	routes := view.Routes.State()
 	out := api.Status{
 		ClusterID: st.ClusterID, Node: st.Node, Leader: st.Leader, Term: st.Term, AppliedIndex: st.AppliedIndex,
 		Digest: st.Digest, Members: []api.Member{}, ContactAge: -1,
@@ -57,6 +59,7 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 		Topics: view.Graph.Len(), Listeners: f.listening, Plain: f.options.plainRanges(), AllowFrom: f.options.ownLists(),
 		IceAllow: f.options.access.String(), RMRAllow: f.options.messages.String(), Data: f.options.DataDir,
 		UptimeSeconds: time.Since(f.started).Seconds(), Certificate: f.certificate(),
+		Totals: &api.StatusTotals{Links: links, Routes: routes.Table.Len(), MEIDs: routes.MEIDs.Len()},
 	}
 	for _, m := range st.Members {
 		out.Members = append(out.Members, memberValue(view, m))

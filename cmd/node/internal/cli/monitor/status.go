@@ -140,6 +140,11 @@ func printStatus(s *command.Session, st api.Status, all bool) {
 	s.Linef("leader     %s in term %d", cmp.Or(st.Leader, "none"), st.Term)
 	s.Linef("applied    %d, digest %s", st.AppliedIndex, st.Digest)
 	s.Linef("topics     %d", st.Topics)
+	if st.Totals != nil {
+		s.Linef("links      %d", st.Totals.Links)
+		s.Linef("routes     %d", st.Totals.Routes)
+		s.Linef("meids      %d", st.Totals.MEIDs)
+	}
 	s.Linef("data       %s", st.Data)
 	if c := st.Certificate; c != nil {
 		s.Linef("tls        node %s of %s until %s, authority until %s",

@@ -25,13 +25,14 @@ func MessageCommands() []*command.Spec {
 	return []*command.Spec{
 		{Name: "send", Args: "[DATA|-]", Max: 1, HasJSON: true, Local: true,
 			Short: "send an RMR message to an endpoint",
-			Long: `Send an RMR message directly to the endpoint in --to, without a node or a route
-table. DATA (- for stdin) is the payload, empty by default. With --call, wait for
-the reply and print it as floe recv does. RMR has no acknowledgements, so a sent
+			Long: `Send an RMR message to the endpoint in --to. If that is a node's --rmr listener,
+the node routes the message by its type and MEID. Other endpoints need no node.
+DATA (- for stdin) is the payload, empty by default. With --call, wait for the
+reply and print it as floe recv does. RMR has no acknowledgements, so a sent
 message may not have been received.`,
 			Flags: func(f *pflag.FlagSet) {
 				flagvalue.AddWithoutDefault(f, newMessageType(), "mtype", "message type, by number or name (required)")
-				f.Var(newEndpoint(), "to", "`HOST:PORT` of the endpoint (required); routes are not looked up")
+				f.Var(newEndpoint(), "to", "`HOST:PORT` of an application, or of a node that routes the message (required)")
 				f.Var(flagvalue.Number(proto.NoSubID, math.MinInt32, math.MaxInt32), "subid", "subscription id, -1 for none")
 				f.Var(newMEID(), "meid", "the message's `MEID`")
 				f.Bool("call", false, "wait for a reply and print it")
