@@ -59,8 +59,14 @@ const checkLinkEncrypted = `floe links --json $EAST | grep '"encrypted": true'`
 
 var fixtures = map[string]fixture{
 	// The benchmarks take an hour, and a failure run can take longer, so these pages only list what would run.
-	"docs/reference/benchmarks.md":    {replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list", "scripts/bench links", "scripts/bench links --list"}},
-	"README.md":                       {replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
+	"docs/reference/benchmarks.md": {replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list", "scripts/bench links", "scripts/bench links --list"}},
+	"README.md": {
+		replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"},
+		before: map[string]string{
+			"./floe dev":         "until grep -q 'gnb1.*hello' .output?*; do sleep 0.1; done\nfloe status --check",
+			"scripts/jepsen run": "until floe status | grep -x 'status *healthy'; do sleep 0.1; done",
+		},
+	},
 	"docs/operate/failure-testing.md": {first: threeNodes, replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
 	"docs/use/delivery.md":            {first: "floe start"},
 	"docs/use/durable.md":             {first: "floe start"},
@@ -139,7 +145,7 @@ floe start --id east --bind 10.1.0.1 --data east
 	},
 	"docs/use/routing.md": {
 		first:   inputFiles,
-		before:  map[string]string{"floe routes check": "floe create A"},
+		before:  map[string]string{"floe routes check": "until grep -q 'gnb1.*moved' .output?*; do sleep 0.1; done\nfloe create A"},
 		replace: []string{"--if-version 17", ifCurrentVersion},
 	},
 	"docs/use/graph-scripts.md": {
