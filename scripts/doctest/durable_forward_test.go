@@ -91,12 +91,10 @@ func (w *goWorker) publish() (output string, err error) {
 	return string(out), err
 }
 
-// useForwarder follows the manual's steps for a forwarder to an address.
+// useForwarder makes the manual's example forward to an address.
 func (w *goWorker) useForwarder(address string) {
-	_, section, _ := strings.Cut(readPage(w.t, "durable.md"), "# Forward events to an HTTP service")
-	head, _, _ := strings.Cut(w.program, "func handle")
-	head = strings.Replace(head, `"fmt"`, `"bytes"; "cmp"; "net/http"; "time"`, 1)
-	w.program = head + strings.Replace(fenced.FindStringSubmatch(section)[2], "127.0.0.1:8080", address, 1)
+	addresses := strings.NewReplacer("127.0.0.1:8080", address, "127.0.0.1", w.node.IP)
+	w.program = addresses.Replace(read(w.t, docs+"/examples/forwarder.go"))
 }
 
 func (w *goWorker) start() (kill func()) {

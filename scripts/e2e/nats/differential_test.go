@@ -77,7 +77,7 @@ func (p *natsPair) compareEdgeCases(t *testing.T) {
 var differenceRow = regexp.MustCompile("(?m)^\\| [^|]+ \\| `([^|]+)` \\| ([^|]+) \\| ([^|]+) \\|$")
 
 func (p *natsPair) checkDifferences(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/use/nats.md")
+	page, err := os.ReadFile("../../../docs/reference/nats-protocol.md")
 	_, section, _ := strings.Cut(string(page), "## Differences from nats-server")
 	section, _, _ = strings.Cut(section, "\n## ")
 	rows := differenceRow.FindAllStringSubmatch(section, -1)
