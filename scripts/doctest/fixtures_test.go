@@ -107,6 +107,13 @@ var fixtures = map[string]fixture{
 				t.Fatal(err)
 			}
 			r.served = append(r.served, "IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000", storm.Manager, "icepeer", peers.Program(t))
+
+			old := peers.IceStorm(t, "--instance", "Old")
+			if _, output, exit := peers.Admin(t, old.Manager, "create X"); exit != 0 {
+				t.Fatal(output)
+			}
+			_, endpoints, _ = strings.Cut(old.Manager, ":")
+			r.served = append(r.served, "tcp -h 10.1.0.1 -p 10000", endpoints)
 		},
 		first: inputFiles + `head -c 32 /dev/urandom | base64 > secret
 cp secret new-secret
