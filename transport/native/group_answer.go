@@ -87,7 +87,8 @@ const (
 )
 
 const (
-	detailUnsent = "unsent"
+	detailUnsent   = "unsent"
+	detailDraining = "draining" // of verdictWorking: the worker has the event, but is no longer a member
 	// maxDetail limits the text that follows -NAK or +TERM, in bytes.
 	maxDetail = 200
 )

@@ -94,6 +94,7 @@ func TestDrawnWorkersGetEveryEvent(t *testing.T) {
 		}{
 			{"fast", false, acksAfter(time.Millisecond)},
 			{"slow", false, acksAfter(3 * time.Second)},
+			{"draining", false, acksAfter(3 * time.Second)},
 			{"dead", true, acksAfter(100 * time.Millisecond)},
 			{"frozen", true, frozen},
 			{"broken", true, answers(nak)},
@@ -105,7 +106,7 @@ func TestDrawnWorkersGetEveryEvent(t *testing.T) {
 			}},
 		}
 		if seed%3 == 0 {
-			kinds = kinds[:2]
+			kinds = kinds[:3]
 		}
 		var faulty []*testWorker
 		published := 0
@@ -120,8 +121,11 @@ func TestDrawnWorkersGetEveryEvent(t *testing.T) {
 			c.publish(c.random.IntN(3), fmt.Sprint(step, "-"), events)
 			published += events
 			time.Sleep(time.Duration(c.random.IntN(40_000)) * time.Millisecond)
-			if kind.name == "dead" {
+			switch kind.name {
+			case "dead":
 				w.kill()
+			case "draining":
+				w.client.UnsubscribeAll()
 			}
 		}
 		for _, w := range faulty {

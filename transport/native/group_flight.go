@@ -3,6 +3,7 @@ package native
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"floe/transport/delivery"
@@ -23,8 +24,18 @@ type attempt struct {
 	size   int
 	repeat *repeat // nil for an event's first attempt
 
-	number   int64 // from load.begin
-	deadline int64 // see Budget.Now; guarded by flight.mu
+	number   int64         // from load.begin
+	deadline int64         // see Budget.Now; guarded by flight.mu
+	place    *atomic.Int32 // the counter of load whose place it uses, or nil; guarded by flight.mu
+}
+
+// freePlace stops counting the attempt as its node's load.
+func (a *attempt) freePlace() {
+	if a.place != nil {
+		a.place.Add(-1)
+		a.place = nil
+		a.load.busy.Add(-1)
+	}
 }
 
 // flight holds the events that a queue group's sender has taken from the backlog, until they are acknowledged or set aside.
@@ -68,21 +79,21 @@ func (f *flight) hasWaitingRepeats() bool {
 	return f.repeats.idle() > 0
 }
 
-// nextRepeat returns a repeat to pass to begin, or nil. The group must have a worker. See [repeats.next] for the parameters.
-func (f *flight) nextRepeat(places, free int, newWaits bool) *repeat {
+// nextRepeat returns a repeat to pass to begin, or nil. The group must have a worker.
+func (f *flight) nextRepeat() *repeat {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed || f.repeats.idle() == 0 {
 		return nil
 	}
-	if free <= 0 || len(f.attempts) >= groupWindow || f.bytes >= groupWindowBytes || !f.sender.receiver.MayRepeat() {
+	if len(f.attempts) >= groupWindow || f.bytes >= groupWindowBytes || !f.sender.receiver.MayRepeat() {
 		return nil
 	}
 	now := f.now()
-	p := f.repeats.next(now, places, newWaits)
+	p := f.repeats.next(now)
 	for p != nil && f.dropIfExpired(p.event) {
 		f.repeats.abandon(p)
-		p = f.repeats.next(now, places, newWaits)
+		p = f.repeats.next(now)
 	}
 	f.wakeForRepeats(now)
 	return p
@@ -112,6 +123,7 @@ func (f *flight) begin(a *attempt, now int64) bool {
 	}
 	a.deadline = now + f.timeout()
 	a.number = a.load.begin()
+	a.place.Add(1)
 	f.attempts = append(f.attempts, a)
 	f.bytes += a.size
 	f.sender.native.attempts.add(a)
@@ -121,7 +133,7 @@ func (f *flight) begin(a *attempt, now int64) bool {
 
 // release undoes begin, except that it leaves f.attempts to the caller. f.mu must be held.
 func (f *flight) release(a *attempt) {
-	a.load.busy.Add(-1)
+	a.freePlace()
 	f.bytes -= a.size
 	f.sender.native.attempts.remove(a)
 }
@@ -143,10 +155,15 @@ func (f *flight) finish(a *attempt, now int64) bool {
 
 // apply applies a worker's verdict. b may be nil.
 func (f *flight) apply(a *attempt, v verdict, detail []byte, b *delivery.Burst) {
-	switch v {
-	case verdictWorking:
+	switch {
+	case v == verdictWorking && string(detail) == detailDraining:
+		f.mu.Lock()
+		a.freePlace()
+		f.mu.Unlock()
+		f.sender.Ready(b)
+	case v == verdictWorking:
 		f.restart(a)
-	case verdictDone:
+	case v == verdictDone:
 		f.acknowledge(a, b)
 	default:
 		e := endingOf(v, detail)

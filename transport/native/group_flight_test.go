@@ -24,6 +24,11 @@ func (c *groupCluster) wantEmptyFlight(node int) {
 	if len(f.attempts) != 0 || f.bytes != 0 || len(r.all) != 0 || r.idle() != 0 || r.bytes != 0 || r.sent != 0 || r.sentSuspects != 0 {
 		c.t.Errorf("node %d has %d attempts of %d bytes, and the repeats %+v", node, len(f.attempts), f.bytes, *r)
 	}
+	for id, load := range s.sites.loads {
+		if load.busy.Load() != 0 || load.newEvents.Load() != 0 || load.repeats.Load() != 0 {
+			c.t.Errorf("node %d counts attempts at %q", node, id)
+		}
+	}
 }
 
 // oldestAttempt returns the oldest attempt of n0.
@@ -64,6 +69,7 @@ func TestWhichVerdictsCountAgainstANode(t *testing.T) {
 			if got := a.load.failures.Load(); got != want {
 				t.Errorf("after the verdict %c, the node has %d failures, want %d", v, got, want)
 			}
+			virtual.Wait() // a Term writes to the spool's directory
 		})
 	}
 }

@@ -99,7 +99,7 @@ func TestPrefetchIgnoresTheMembersAndEventsOfAStalledNode(t *testing.T) {
 	})
 }
 
-func TestRepeatsAndNewEventsShareThePlacesAndFillWhatTheOtherLeaves(t *testing.T) {
+func TestRepeatsAndNewEventsDoNotStarveEachOther(t *testing.T) {
 	for _, workers := range []int{1, 4} {
 		virtual.Test(t, func(t *testing.T) {
 			c := startGroupCluster(t, 1, 0)
@@ -128,6 +128,54 @@ func TestRepeatsAndNewEventsShareThePlacesAndFillWhatTheOtherLeaves(t *testing.T
 			})
 			time.Sleep(20 * time.Second)
 			c.wantCounts(30*workers, 0)
+		})
+	}
+}
+
+func TestRepeatsHaveTheirOwnPlaces(t *testing.T) {
+	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+		c.setPrefetch(1)
+		c.work(at, "orders", frozen)
+		c.publish(0, "long", 1)
+		time.Sleep(time.Second)
+		c.work(at, "orders", refusesBad("-NAK", 0))
+		c.publish(0, "bad", 3) // after two failures, the repeats go behind the long job
+		time.Sleep(time.Second)
+		c.want(0, 0, 2)
+		c.publish(0, "e", 20)
+		time.Sleep(time.Second)
+		c.want(20, 0, 2)
+	})
+}
+
+func TestWorkerThatLeavesItsGroupFreesItsPlaces(t *testing.T) {
+	for name, leave := range map[string]func(*Client){
+		"unsubscribes":    func(c *Client) { c.Unsubscribe("0", 0); c.Flush() },
+		"is sent away":    (*Client).UnsubscribeAll,
+		"loses its grant": func(c *Client) { c.Limit(granted("w", "other")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+				c.setPrefetch(1)
+				refusing := c.work(at, "orders", answers("-NAK 2s"))
+				c.publish(0, "repeated", 2)
+				time.Sleep(time.Second)
+				refusing.kill()
+				old := c.work(at, "orders", acksAfter(20*time.Second))
+				c.publish(0, "e", 10)
+				time.Sleep(2 * time.Second)
+				c.want(0, 0, 1) // it holds a new event and a repeat
+
+				leave(old.client)
+				c.work(at, "orders", acksAfter(100*time.Millisecond))
+				time.Sleep(2 * time.Second)
+				c.want(10, 0, 2)
+				time.Sleep(2 * time.Minute)
+				c.want(12, 0, 2)
+
+				c.publish(0, "later", 5) // the old worker's answers have freed no place again
+				c.wantReceived(13)
+			})
 		})
 	}
 }

@@ -47,8 +47,7 @@ type repeats struct {
 
 	sent, sentBytes int // at workers
 	sentSuspects    int
-	suspectWindow   int  // limits sentSuspects
-	yieldsOddPlace  bool // it is the turn of a new event
+	suspectWindow   int // limits sentSuspects
 
 	// balance counts the events that were acknowledged, less those that have failed. It rises if the workers are healthy.
 	balance int64
@@ -286,14 +285,10 @@ func (all *repeats) nextDue(now int64) (at int64, found bool) {
 	return at, found
 }
 
-// next returns a repeat for a free place, or nil. The caller must report the end of its attempt. places is how many
-// attempts the group may have in flight. If newWaits is set, repeats leave half of those to new events.
-func (all *repeats) next(now int64, places int, newWaits bool) *repeat {
+// next returns a repeat for a free place, or nil. The caller must report the end of its attempt.
+func (all *repeats) next(now int64) *repeat {
 	list := all.dueList(now)
 	if list == nil || all.sent >= groupWindow/2 || all.sentBytes >= groupWindowBytes/2 {
-		return nil
-	}
-	if newWaits && !all.claimPlace(places) {
 		return nil
 	}
 	p := takeFirst(list)
@@ -325,16 +320,6 @@ func (all *repeats) dueList(now int64) *[]*repeat {
 		return &all.waiting
 	}
 	return nil
-}
-
-// claimPlace reports whether the next free place belongs to a repeat. Repeats and new events take turns at an odd one.
-func (all *repeats) claimPlace(places int) bool {
-	if 2*all.sent+1 != places {
-		return 2*all.sent < places
-	}
-	claims := !all.yieldsOddPlace
-	all.yieldsOddPlace = claims
-	return claims
 }
 
 func takeFirst(list *[]*repeat) *repeat {

@@ -39,7 +39,7 @@ func (r *repeatsRun) ackOthers(events int) {
 }
 
 func (r *repeatsRun) sendAll() (sent []*repeat) {
-	for p := r.next(r.now, groupWindow, false); p != nil; p = r.next(r.now, groupWindow, false) {
+	for p := r.next(r.now); p != nil; p = r.next(r.now) {
 		sent = append(sent, p)
 	}
 	return sent
@@ -343,28 +343,6 @@ func TestEventsAreSetAsideInLimitedBatches(t *testing.T) {
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("events of %d bytes were written in batches of %v, want %v", size, got, want)
-		}
-	}
-}
-
-func TestRepeatsGetHalfOfThePlacesAndTakeTurnsAtAnOddOne(t *testing.T) {
-	for places, want := range map[int][]int{1: {1, 0, 1, 0}, 2: {1, 1, 1, 1}, 5: {3, 2, 3, 2}, 8: {4, 4, 4, 4}} {
-		var r repeatsRun
-		r.first(naked, make([]int32, 50)...)
-		r.wait(firstBackoff)
-		var got []int
-		for range want {
-			var sent []*repeat
-			for p := r.next(r.now, places, true); p != nil; p = r.next(r.now, places, true) {
-				sent = append(sent, p)
-			}
-			got = append(got, len(sent))
-			for _, p := range sent {
-				r.acknowledged(p)
-			}
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("of %d places, repeats got %v, want %v", places, got, want)
 		}
 	}
 }

@@ -103,10 +103,9 @@ func (s *groupSender) send() {
 		return
 	}
 	for more := true; more; {
-		s.sendRepeats(true)
+		s.sendRepeats()
 		more = s.sendNew()
 	}
-	s.sendRepeats(false)
 }
 
 func (s *groupSender) readPrefetch() {
@@ -146,21 +145,10 @@ func (s *groupSender) noticeWorker() {
 	s.Ready(nil)
 }
 
-// places returns how many attempts the listed sites may have in flight, and how many more they can get.
-func (s *groupSender) places() (all, free int) {
-	if s.prefetch == 0 {
-		return groupWindow, groupWindow
-	}
-	members, busy := s.sites.totals()
-	all = min(s.prefetch*members, groupWindow)
-	return all, all - busy
-}
-
-// sendRepeats sends the repeats that are due. If newWaits is set, it leaves half of the places to new events.
-func (s *groupSender) sendRepeats(newWaits bool) {
-	for {
-		places, free := s.places()
-		p := s.flight.nextRepeat(places, free, newWaits)
+// sendRepeats sends the repeats that are due.
+func (s *groupSender) sendRepeats() {
+	for _, free := s.sites.freePlaces(s.prefetch); free > 0; free-- {
+		p := s.flight.nextRepeat()
 		if p == nil {
 			return
 		}
@@ -170,7 +158,7 @@ func (s *groupSender) sendRepeats(newWaits bool) {
 
 // sendNew sends events from the backlog, and reports whether there may be more to send.
 func (s *groupSender) sendNew() (more bool) {
-	_, free := s.places()
+	free, _ := s.sites.freePlaces(s.prefetch)
 	events, bytes := s.flight.roomForNew()
 	events = min(events, free)
 	if events <= 0 || bytes <= 0 {
@@ -190,7 +178,9 @@ func (s *groupSender) deliver(ev *delivery.Event, p *repeat) {
 	now := n.budget.Now()
 	at := s.sites.best(p != nil, now)
 	a := &attempt{token: s.tokens.next(), flight: &s.flight, via: at.via, load: at.load, event: ev, size: len(ev.Tail), repeat: p}
+	a.place = &at.load.newEvents
 	if p != nil {
+		a.place = &at.load.repeats
 		a.token.markRepeat()
 	}
 	s.reply = appendAnswerSubject(s.reply[:0], a.token, n.origin)

@@ -60,13 +60,16 @@ func (all *sites) loadOf(via *outlet) *workload {
 	return all.loads[node]
 }
 
-// totals counts the members of the listed nodes, and their attempts in flight.
-func (all *sites) totals() (members, busy int) {
-	for _, at := range all.list {
-		members += int(at.members)
-		busy += int(at.load.busy.Load())
+// freePlaces returns how many more new events and repeats the listed nodes may get. Each kind has its own places.
+func (all *sites) freePlaces(prefetch int) (forNew, forRepeats int) {
+	if prefetch == 0 {
+		return groupWindow, groupWindow
 	}
-	return members, busy
+	for _, at := range all.list {
+		forNew += prefetch*int(at.members) - int(at.load.newEvents.Load())
+		forRepeats += prefetch*int(at.members) - int(at.load.repeats.Load())
+	}
+	return forNew, forRepeats
 }
 
 // best returns the first node with the lowest rank. The list must not be empty.

@@ -194,6 +194,21 @@ func (c *Client) Acknowledge(name, payload []byte) {
 	}
 }
 
+// freePlaces tells the senders of a worker's jobs that it has left its group.
+func (c *Client) freePlaces(worker *subscription) {
+	if worker.work.busy.Load() == 0 {
+		return
+	}
+	c.jobs.mu.Lock()
+	defer c.jobs.mu.Unlock()
+	held := slices.DeleteFunc(slices.Clone(c.jobs.list), func(j job) bool { return j.worker != worker })
+	go func() { // the caller holds Native.mu
+		for _, j := range held {
+			c.native.answer(j.origin, j.token, verdictWorking, []byte(detailDraining), nil)
+		}
+	}()
+}
+
 // EndAnswers has the events of durable queue groups repeated that the client has not answered. Call it once its connection
 // has no more input, which may be after [Client.Close].
 func (c *Client) EndAnswers() {

@@ -22,6 +22,8 @@ type workload struct {
 	begun  atomic.Int64 // numbers its events
 	newest atomic.Int64 // the highest number of those that have ended
 	hung   atomic.Bool  // that one has timed out
+
+	newEvents, repeats atomic.Int32 // the places that a node's attempts use
 }
 
 // begin counts an event, and returns its number.

@@ -163,6 +163,7 @@ func (c *Client) setLimit(s *subscription, limit uint64) (ended bool) {
 	if ended {
 		delete(c.subs, s.id)
 		c.unregister(s)
+		c.freePlaces(s)
 	}
 	return ended
 }
@@ -183,6 +184,9 @@ func (c *Client) register(s *subscription) {
 		}
 	}
 	c.count(s, 1)
+	if len(s.routes) == 0 { // a grant has suspended it
+		c.freePlaces(s)
+	}
 }
 
 // unregister reverses register. native.mu must be held.
