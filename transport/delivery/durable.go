@@ -80,21 +80,21 @@ func (f *fanout) logsReached(came Came, cost int32) durableLogs {
 	return d
 }
 
-// receipt is the outcome of publishing one event. The zero value means that it can be acknowledged at once.
-type receipt struct {
+// admission is the outcome of publishing one event. The zero value means that it can be acknowledged at once.
+type admission struct {
 	ticket  backlog.Ticket
 	refusal error
 }
 
-// admit returns the event to deliver on a durable fan-out. Afterwards the caller passes the receipt to Burst.note.
-func (t *Topic) admit(f *fanout, ev *Event, came Came) (*Event, receipt) {
+// admit returns the event to deliver on a durable fan-out. Afterwards the caller passes the admission to Burst.note.
+func (t *Topic) admit(f *fanout, ev *Event, came Came) (*Event, admission) {
 	logs := f.logsReached(came, ev.Cost)
 	if f.stamps || logs.count > 0 {
 		ev = t.hub.stamp(ev, came == OverLink)
 	}
 	switch {
 	case came == OverLink && logs.count > 0: // see AdmitBatch
-		return ev, receipt{ticket: t.hub.budget.store.Ticket()}
+		return ev, admission{ticket: t.hub.budget.store.Ticket()}
 	case len(ev.Tail) > logs.maxTail:
 		return ev, t.refuse(fmt.Errorf("%w: it has %d bytes with its %s, and the limit is %d",
 			ErrTooLarge, len(ev.Tail), keyID, logs.maxTail))
@@ -103,13 +103,13 @@ func (t *Topic) admit(f *fanout, ev *Event, came Came) (*Event, receipt) {
 }
 
 // reserve admits that many bytes for each durable log that an event reaches.
-func (t *Topic) reserve(f *fanout, came Came, cost int32, bytes int64) receipt {
+func (t *Topic) reserve(f *fanout, came Came, cost int32, bytes int64) admission {
 	if f.gone {
 		return t.refuse(fmt.Errorf("%w: %w", ErrNotAccepted, errNoTopic))
 	}
 	total := int64(f.logsReached(came, cost).count) * bytes
 	if total == 0 {
-		return receipt{}
+		return admission{}
 	}
 	store := t.hub.budget.store
 	err := f.checkShares(came, cost, bytes)
@@ -119,11 +119,11 @@ func (t *Topic) reserve(f *fanout, came Came, cost int32, bytes int64) receipt {
 	if err != nil {
 		return t.refuseToStore(err, total)
 	}
-	return receipt{ticket: store.Ticket()}
+	return admission{ticket: store.Ticket()}
 }
 
 // refuseToStore refuses an event whose bytes the store has not admitted.
-func (t *Topic) refuseToStore(cause error, bytes int64) receipt {
+func (t *Topic) refuseToStore(cause error, bytes int64) admission {
 	if t.hub.budget.store.DiskCaused(cause, bytes) {
 		cause = diskfault.Mark(cause)
 	}
@@ -142,9 +142,9 @@ func (f *fanout) checkShares(came Came, cost int32, bytes int64) (err error) {
 	return err
 }
 
-func (t *Topic) refuse(err error) receipt {
+func (t *Topic) refuse(err error) admission {
 	t.hub.budget.health.refused(t.name, err)
-	return receipt{refusal: err}
+	return admission{refusal: err}
 }
 
 // AdmitBatch precedes the calls of [Topic.Deliver] for a link's message of the given size, which is accepted or refused
@@ -192,7 +192,7 @@ func (h *Hub) stamp(ev *Event, keepID bool) *Event {
 }
 
 // note records the outcome of a publish. The sync begins at the end of the burst, so that its events share it.
-func (b *Burst) note(r receipt) {
+func (b *Burst) note(r admission) {
 	if b == nil {
 		r.ticket.Start()
 		return
@@ -207,7 +207,7 @@ func (b *Burst) Accepted(expectsAck bool) (provisional bool, err error) {
 		return false, nil
 	}
 	last := b.last
-	if b.last = (receipt{}); expectsAck {
+	if b.last = (admission{}); expectsAck {
 		b.awaited = cmp.Or(b.awaited, last.ticket)
 	}
 	return expectsAck && last.refusal == nil, last.refusal

@@ -50,13 +50,13 @@ func (f *fanout) recipient(to Recipient) *Receiver {
 }
 
 // admitFor is like admit for an event that only one receiver gets.
-func (t *Topic) admitFor(r *Receiver, ev *Event) receipt {
+func (t *Topic) admitFor(r *Receiver, ev *Event) admission {
 	err := checkSize(ev, maxTailOf([]*Receiver{r}))
 	if err != nil {
-		return receipt{refusal: err}
+		return admission{refusal: err}
 	}
 	if !r.Durable() {
-		return receipt{}
+		return admission{}
 	}
 	store, bytes := t.hub.budget.store, spool.Size(len(ev.Tail))
 	err = r.events.CheckShare(bytes)
@@ -66,5 +66,5 @@ func (t *Topic) admitFor(r *Receiver, ev *Event) receipt {
 	if err != nil {
 		return t.refuseToStore(err, bytes)
 	}
-	return receipt{ticket: store.Ticket()}
+	return admission{ticket: store.Ticket()}
 }

@@ -144,7 +144,7 @@ type Burst struct {
 	due []Flusher
 
 	// For durable topics; see Accepted.
-	last               receipt
+	last               admission
 	unstarted, awaited backlog.Ticket
 }
 

@@ -71,7 +71,7 @@ func (t *Topic) StoreVia(ev *Event, b *Burst, sink Sink) {
 func (t *Topic) publish(f *fanout, ev *Event, b *Burst, sink Sink) {
 	t.hub.applyCostRule(ev)
 	if f.durable {
-		var outcome receipt
+		var outcome admission
 		ev, outcome = t.admit(f, ev, Published)
 		defer b.note(outcome)
 		if outcome.refusal != nil {
@@ -135,7 +135,7 @@ func (t *Topic) Deliver(ev *Event, b *Burst) {
 func (t *Topic) arrive(ev *Event, b *Burst, came Came) *Event {
 	f := t.current()
 	if f.durable {
-		var outcome receipt
+		var outcome admission
 		ev, outcome = t.admit(f, ev, came)
 		defer b.note(outcome)
 		if outcome.refusal != nil {
@@ -158,7 +158,7 @@ func (t *Topic) PublishTo(id topics.Identity, ev *Event, b *Burst) bool {
 		return false
 	}
 	if f.durable {
-		var outcome receipt
+		var outcome admission
 		ev, outcome = t.admit(f, ev, ToOne)
 		defer b.note(outcome)
 		if outcome.refusal != nil {

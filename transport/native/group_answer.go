@@ -151,7 +151,7 @@ func nakEnding(detail []byte) ending {
 	first, second, _ := strings.Cut(string(detail), " ")
 	delay, _ := time.ParseDuration(first)
 	took, _ := time.ParseDuration(second)
-	return ending{kind: naked, delay: delay, took: took}
+	return ending{kind: endedByNak, delay: delay, took: took}
 }
 
 // attempts finds this node's attempts by token. It is safe for concurrent use, and its lock comes after all others.

@@ -51,7 +51,7 @@ type flight struct {
 	attempts  []*attempt // oldest first
 	bytes     int        // of those
 	repeats   repeats
-	hasWriter bool // a goroutine is in setAsideRefused
+	hasWriter bool // a goroutine is in setAsideAll
 	// unanswered is set while the workers owe an answer, as they have since owedSince. Timeouts do not end that.
 	unanswered bool
 	owedSince  int64
@@ -167,7 +167,7 @@ func (f *flight) apply(a *attempt, v verdict, detail []byte, b *delivery.Burst) 
 		f.acknowledge(a, b)
 	default:
 		e := endingOf(v, detail)
-		if e.kind == naked || e.kind == unsent {
+		if e.kind == endedByNak || e.kind == unsent {
 			a.load.noteFailure(f.now())
 		}
 		f.end(a, e, b)
@@ -222,14 +222,14 @@ func (f *flight) repeatLater(a *attempt, e ending, now int64) {
 		f.repeats.ended(a.repeat, e, now, retry)
 	}
 	f.wakeForRepeats(now)
-	if len(f.repeats.refused) > 0 && !f.hasWriter {
+	if len(f.repeats.toSetAside) > 0 && !f.hasWriter {
 		f.hasWriter = true
-		go f.setAsideRefused()
+		go f.setAsideAll()
 	}
 }
 
-// setAsideRefused makes one write at a time, because each holds the lock that the publishers' syncs need.
-func (f *flight) setAsideRefused() {
+// setAsideAll makes one write at a time, because each holds the lock that the publishers' syncs need.
+func (f *flight) setAsideAll() {
 	for f.setAsideNext() {
 		f.sender.Ready(nil)
 	}
@@ -239,7 +239,7 @@ func (f *flight) setAsideNext() (found bool) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	f.mu.Lock()
-	batch := f.repeats.nextRefused()
+	batch := f.repeats.nextToSetAside()
 	f.hasWriter = batch != nil
 	f.mu.Unlock()
 	if batch == nil {
@@ -299,7 +299,7 @@ func (f *flight) tick() {
 		f.wakeBy(a.deadline+int64(timeoutSlack), now)
 	}
 	f.wakeForRepeats(now)
-	hasRepeats := len(f.repeats.all) > 0
+	hasRepeats := len(f.repeats.members) > 0
 	f.mu.Unlock()
 	if len(late) > 0 {
 		f.logTimeouts(len(late))

@@ -2,12 +2,15 @@ package native
 
 import (
 	"context"
+	"errors"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
+	"floe/transport/delivery"
 )
 
 // wantEmptyFlight checks that a node's sender keeps and counts nothing.
@@ -21,10 +24,10 @@ func (c *groupCluster) wantEmptyFlight(node int) {
 	f, r := &s.flight, &s.flight.repeats
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.attempts) != 0 || f.bytes != 0 || len(r.all) != 0 || r.idle() != 0 || r.bytes != 0 || r.sent != 0 || r.sentSuspects != 0 {
+	if len(f.attempts) != 0 || f.bytes != 0 || len(r.members) != 0 || r.idle() != 0 || r.bytes != 0 || r.sent != 0 || r.sentSuspects != 0 {
 		c.t.Errorf("node %d has %d attempts of %d bytes, and the repeats %+v", node, len(f.attempts), f.bytes, *r)
 	}
-	for id, load := range s.sites.loads {
+	for id, load := range s.nodes.loads {
 		if load.busy.Load() != 0 || load.newEvents.Load() != 0 || load.repeats.Load() != 0 {
 			c.t.Errorf("node %d counts attempts at %q", node, id)
 		}
@@ -58,7 +61,7 @@ func TestOnlyTheFirstVerdictOfAnAttemptCounts(t *testing.T) {
 }
 
 func TestWhichVerdictsCountAgainstANode(t *testing.T) {
-	for v, want := range map[verdict]int32{verdictFailed: 3, verdictUnsent: 3, verdictLost: 2, verdictTerminated: 2, verdictDone: 0} {
+	for v, want := range map[verdict]int64{verdictFailed: 3, verdictUnsent: 3, verdictLost: 2, verdictTerminated: 2, verdictDone: 0} {
 		virtual.Test(t, func(t *testing.T) {
 			c := startGroupCluster(t, 1, 0)
 			c.work(0, "orders", frozen)
@@ -88,7 +91,7 @@ func TestWorkersLoadFollowsItsAnswersAndTimeouts(t *testing.T) {
 		answer := func(job token, text string) {
 			client.Acknowledge(appendAnswerSubject(nil, job, "00"), []byte(text))
 		}
-		want := func(step string, busy, failures int32) {
+		want := func(step string, busy int32, failures int64) {
 			t.Helper()
 			virtual.Wait()
 			client.jobs.mu.Lock()
@@ -202,7 +205,7 @@ func TestLaterEventsFlowOnceABurstOfTermsIsSetAside(t *testing.T) {
 		c.work(0, "orders", refusesBad("+TERM", 0))
 		time.Sleep(time.Second)
 		c.wantCounts(0, 0)
-		f.setAsideRefused()
+		f.setAsideAll()
 		time.Sleep(time.Second)
 		c.want(1, 2*maxRepeats, 0)
 		c.wantEmptyFlight(0)
@@ -250,8 +253,8 @@ func TestRemovedGroupKeepsNoAttemptOrRepeat(t *testing.T) {
 		time.Sleep(time.Second)
 		c.wantEmptyFlight(0)
 		n := c.nodes[0]
-		if len(n.attempts.byToken) != 0 || len(n.workerless.byGroup) != 0 {
-			t.Errorf("%d attempts and %d senders are left", len(n.attempts.byToken), len(n.workerless.byGroup))
+		if len(n.attempts.byToken) != 0 || len(n.waitingSenders.byGroup) != 0 {
+			t.Errorf("%d attempts and %d senders are left", len(n.attempts.byToken), len(n.waitingSenders.byGroup))
 		}
 	})
 }
@@ -287,4 +290,40 @@ func TestOnlyAWellFormedSubjectIsAnAnswer(t *testing.T) {
 			t.Errorf("%v: got %v", m, err)
 		}
 	}
+}
+
+func TestRecallWaitsForTheEventsThatAreBeingSetAside(t *testing.T) {
+	var f flight
+	f.repeats.add(new(delivery.Event), 1, ending{kind: terminated}, 0, 0)
+	f.writing.Lock() // as setAsideNext does
+	batch := f.repeats.nextToSetAside()
+	recalled := make(chan int, 1)
+	go func() { recalled <- len(f.forgetAll()) }()
+	for range 10_000 { // virtual time cannot wait for a goroutine that waits for a mutex
+		runtime.Gosched()
+	}
+	f.mu.Lock()
+	f.repeats.notStored(batch[0], errors.New("the disk is full"), 0)
+	f.mu.Unlock()
+	f.writing.Unlock()
+	if got := <-recalled; got != 1 {
+		t.Errorf("%d events were recalled, want the one that could not be set aside", got)
+	}
+}
+
+func TestAttemptEndsIfItsStreamClosedBeforeItBegan(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := startGroupCluster(t, 2, 0)
+		c.work(1, "orders", frozen)
+		c.publish(0, "first", 1)
+		time.Sleep(time.Second)
+		first := c.oldestAttempt()
+		first.via.closed.Store(true) // its members are still listed
+		defer first.via.closed.Store(false)
+		c.publish(0, "second", 1)
+		virtual.Wait()
+		if !first.flight.hasWaitingRepeats() {
+			t.Error("the event waits for its timeout")
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"sort"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/transport/delivery"
 )
 
@@ -29,21 +30,21 @@ var (
 	errNak        = errors.New("the worker has called Nak")
 	errTerminated = errors.New("the worker has called Term")
 	errWorkerGone = errors.New("the worker disconnected before it answered")
+
+	newBackoff = wake.Backoff{Min: firstBackoff, Max: lastBackoff}
 )
 
 // repeats holds the events of a queue group whose first attempt brought no acknowledgement. It decides when each is sent
 // again, and which are set aside. It has no lock, clock or I/O; times are those of Budget.Now. DESIGN.md has the reasons
 // for its rules.
-//
-// A repeat is in waiting, in suspects or in refused, or else at a worker or being written to the file of failed events.
 type repeats struct {
-	all   map[*repeat]struct{}
-	bytes int    // of all
-	added uint64 // numbers them
+	members map[*repeat]struct{}
+	bytes   int    // of those
+	added   uint64 // numbers them
 
-	waiting  []*repeat // by due time
-	suspects []*repeat // see compareSuspects
-	refused  []*repeat // to be set aside
+	waiting    []*repeat // by due time
+	suspects   []*repeat // see compareSuspects
+	toSetAside []*repeat
 
 	sent, sentBytes int // at workers
 	sentSuspects    int
@@ -60,13 +61,10 @@ type repeat struct {
 	event  *delivery.Event
 	size   int
 	number uint64
+	state  repeatState
 
 	due     int64
-	backoff backoff // after attempts that were no failures
-
-	suspect bool // its last worker was lost, perhaps because of it
-	alone   bool // it is a suspect at a worker, and no other is
-	crashed bool // it is a suspect that was lost alone
+	backoff wake.Backoff // after attempts that were no failures
 
 	failures                  int
 	cause                     error // of the last failure
@@ -76,13 +74,36 @@ type repeat struct {
 	lastBalance               int64        // repeats.balance at the start of its last attempt
 }
 
+// repeatState decides where a repeat waits between its attempts, and how it is sent. DESIGN.md has the diagram.
+type repeatState int
+
+const (
+	ordinary repeatState = iota // it waits in repeats.waiting; the other states use repeats.suspects
+	suspect                     // its last worker was lost, perhaps because of it
+	isolated                    // it is the only suspect that may be at a worker
+	crashing                    // it was isolated, and that worker was lost too; it is always sent alone
+)
+
+// after returns the state that follows an attempt.
+func (s repeatState) after(kind endingKind) repeatState {
+	switch {
+	case kind == lost && (s == isolated || s == crashing):
+		return crashing
+	case kind == lost, kind == unsent && s == isolated:
+		return suspect
+	case kind == unsent:
+		return s
+	}
+	return ordinary
+}
+
 // failureCount counts an event's failures of one kind for --retry. With one count for all, a single timeout at a hung worker
 // would use up the time of an event that needs a few attempts.
 type failureCount struct {
 	count   int
 	lasted  time.Duration // since the first
 	balance int64         // repeats.balance after the first
-	backoff backoff
+	backoff wake.Backoff
 	delay   time.Duration // after the last: the backoff, or what a Nak has named
 }
 
@@ -91,6 +112,7 @@ func (c *failureCount) add(after time.Duration, balance int64) {
 	c.count++
 	if c.count == 1 {
 		c.balance = balance
+		c.backoff = newBackoff
 		return
 	}
 	c.lasted += after
@@ -110,100 +132,90 @@ const (
 	unsent     endingKind = iota // no member took the event, or a stream closed
 	lost                         // the worker disconnected
 	timedOut                     // the worker did not answer in time
-	naked                        // the worker called Nak
+	endedByNak                   // the worker called Nak
 	terminated                   // the worker called Term
 )
 
 // full reports whether new events have to wait.
-func (all *repeats) full() bool { return len(all.all) >= maxRepeats || all.bytes >= maxRepeatBytes }
+func (r *repeats) full() bool { return len(r.members) >= maxRepeats || r.bytes >= maxRepeatBytes }
 
 // idle counts the repeats that wait for their next attempt.
-func (all *repeats) idle() int { return len(all.waiting) + len(all.suspects) }
+func (r *repeats) idle() int { return len(r.waiting) + len(r.suspects) }
 
 // acknowledged records an acknowledgement. p is nil for an event's first attempt.
-func (all *repeats) acknowledged(p *repeat) {
-	all.balance++
+func (r *repeats) acknowledged(p *repeat) {
+	r.balance++
 	if p == nil {
 		return
 	}
-	all.leaveWorker(p, true)
-	all.remove(p)
+	r.leaveWorker(p, true)
+	r.remove(p)
 }
 
 // add makes a repeat of an event whose first attempt has ended.
-func (all *repeats) add(ev *delivery.Event, size int, e ending, now int64, retry time.Duration) {
-	if all.all == nil {
-		all.all = map[*repeat]struct{}{}
+func (r *repeats) add(ev *delivery.Event, size int, e ending, now int64, retry time.Duration) {
+	if r.members == nil {
+		r.members = map[*repeat]struct{}{}
 	}
-	all.added++
-	p := &repeat{event: ev, size: size, number: all.added}
-	all.all[p] = struct{}{}
-	all.bytes += size
-	all.decide(p, e, now, retry)
+	r.added++
+	p := &repeat{event: ev, size: size, number: r.added, backoff: newBackoff}
+	r.members[p] = struct{}{}
+	r.bytes += size
+	r.decide(p, e, now, retry)
 }
 
 // ended records the end of a repeat's attempt.
-func (all *repeats) ended(p *repeat, e ending, now int64, retry time.Duration) {
-	all.leaveWorker(p, e.kind == naked || e.kind == terminated)
-	all.decide(p, e, now, retry)
+func (r *repeats) ended(p *repeat, e ending, now int64, retry time.Duration) {
+	r.leaveWorker(p, e.kind == endedByNak || e.kind == terminated)
+	r.decide(p, e, now, retry)
 }
 
-func (all *repeats) leaveWorker(p *repeat, answered bool) {
-	all.sent--
-	all.sentBytes -= p.size
-	if !p.suspect {
+func (r *repeats) leaveWorker(p *repeat, answered bool) {
+	r.sent--
+	r.sentBytes -= p.size
+	if p.state == ordinary {
 		return
 	}
-	all.sentSuspects--
+	r.sentSuspects--
 	if answered {
-		all.suspectWindow++
+		r.suspectWindow++
 	}
 }
 
 // decide puts a repeat whose attempt has ended into one of the lists.
-func (all *repeats) decide(p *repeat, e ending, now int64, retry time.Duration) {
-	if e.kind == unsent {
-		all.schedule(p, now+int64(p.backoff.next()))
-		return
-	}
-	p.suspect = e.kind == lost
-	p.crashed = p.suspect && p.alone
-	if p.suspect {
-		all.suspectWindow = 1
+func (r *repeats) decide(p *repeat, e ending, now int64, retry time.Duration) {
+	p.state = p.state.after(e.kind)
+	if e.kind == lost {
+		r.suspectWindow = 1
 	}
 	switch {
-	case p.suspect && !p.crashed:
-		all.schedule(p, now)
+	case e.kind == unsent:
+		r.schedule(p, now+int64(p.backoff.Next()))
+		return
+	case p.state == suspect:
+		r.schedule(p, now)
 		return
 	case e.kind == terminated:
 		p.cause = e.cause
-		all.refused = append(all.refused, p)
+		r.toSetAside = append(r.toSetAside, p)
 		return
 	}
-	counted := all.countFailure(p, e, now)
-	if all.givesUp(p, counted, e.kind, now, retry) {
-		all.refused = append(all.refused, p)
+	counted := r.countFailure(p, e, now)
+	if r.givesUp(p, counted, e.kind, now, retry) {
+		r.toSetAside = append(r.toSetAside, p)
 		return
 	}
-	counted.delay = counted.backoff.next()
+	counted.delay = counted.backoff.Next()
 	if e.delay > 0 {
 		counted.delay = max(e.delay, firstBackoff)
 	}
-	all.schedule(p, now+int64(counted.delay))
-}
-
-// backoff yields the growing delays before the repeats of an event.
-type backoff struct{ last time.Duration }
-
-func (b *backoff) next() time.Duration {
-	b.last = min(max(2*b.last, firstBackoff), lastBackoff)
-	return b.last
+	r.schedule(p, now+int64(counted.delay))
 }
 
 // countFailure records a failure, and returns the count of its kind.
-func (all *repeats) countFailure(p *repeat, e ending, now int64) *failureCount {
+func (r *repeats) countFailure(p *repeat, e ending, now int64) *failureCount {
 	if p.failures == 0 {
-		all.balance--
+		r.balance--
 		p.firstFailure = now
 	}
 	if e.kind != timedOut {
@@ -220,7 +232,7 @@ func (all *repeats) countFailure(p *repeat, e ending, now int64) *failureCount {
 		p.cause = errNak
 		after = counted.delay + e.took // a wait behind other events must not cost it attempts
 	}
-	counted.add(after, all.balance)
+	counted.add(after, r.balance)
 	p.failures++
 	p.lastFailure = now
 	return counted
@@ -228,96 +240,97 @@ func (all *repeats) countFailure(p *repeat, e ending, now int64) *failureCount {
 
 // givesUp reports whether an event that has just failed is set aside. If so although most events fail, it does not do that
 // again for the time of retry.
-func (all *repeats) givesUp(p *repeat, counted *failureCount, kind endingKind, now int64, retry time.Duration) bool {
+func (r *repeats) givesUp(p *repeat, counted *failureCount, kind endingKind, now int64, retry time.Duration) bool {
 	if retry == 0 || counted.count < minFailures || counted.lasted < retry {
 		return false
 	}
 	if p.lastBalance > counted.balance { // the workers were healthy when the attempt began
 		return true
 	}
-	if kind == timedOut || now < all.nextInDoubt {
+	if kind == timedOut || now < r.nextInDoubt {
 		return false
 	}
-	all.nextInDoubt = now + int64(retry)
+	r.nextInDoubt = now + int64(retry)
 	return true
 }
 
-func (all *repeats) schedule(p *repeat, due int64) {
+func (r *repeats) schedule(p *repeat, due int64) {
 	p.due = due
-	if p.suspect {
-		i, _ := slices.BinarySearchFunc(all.suspects, p, compareSuspects)
-		all.suspects = slices.Insert(all.suspects, i, p)
+	if p.state != ordinary {
+		i, _ := slices.BinarySearchFunc(r.suspects, p, compareSuspects)
+		r.suspects = slices.Insert(r.suspects, i, p)
 		return
 	}
-	all.waiting = slices.Insert(all.waiting, all.countDue(due), p)
+	r.waiting = slices.Insert(r.waiting, r.countDue(due), p)
 }
 
 // compareSuspects keeps suspects in the order in which they were first lost. Those that have crashed a worker come last, or
 // the others would never get their turn.
 func compareSuspects(a, b *repeat) int {
 	switch {
-	case a.crashed && b.crashed:
+	case a.state == crashing && b.state == crashing:
 		return cmp.Or(cmp.Compare(a.due, b.due), cmp.Compare(a.number, b.number))
-	case a.crashed:
+	case a.state == crashing:
 		return 1
-	case b.crashed:
+	case b.state == crashing:
 		return -1
 	}
 	return cmp.Compare(a.number, b.number)
 }
 
 // countDue counts the waiting repeats that are due at a time.
-func (all *repeats) countDue(at int64) int {
-	return sort.Search(len(all.waiting), func(i int) bool { return all.waiting[i].due > at })
+func (r *repeats) countDue(at int64) int {
+	return sort.Search(len(r.waiting), func(i int) bool { return r.waiting[i].due > at })
 }
 
 // nextDue returns the first time after now at which next may have more to return, if there is one.
-func (all *repeats) nextDue(now int64) (at int64, found bool) {
-	if i := all.countDue(now); i < len(all.waiting) {
-		at, found = all.waiting[i].due, true
+func (r *repeats) nextDue(now int64) (at int64, found bool) {
+	if i := r.countDue(now); i < len(r.waiting) {
+		at, found = r.waiting[i].due, true
 	}
-	if len(all.suspects) == 0 {
+	if len(r.suspects) == 0 {
 		return at, found
 	}
-	if due := all.suspects[0].due; due > now && (!found || due < at) {
+	if due := r.suspects[0].due; due > now && (!found || due < at) {
 		return due, true
 	}
 	return at, found
 }
 
 // next returns a repeat for a free place, or nil. The caller must report the end of its attempt.
-func (all *repeats) next(now int64) *repeat {
-	list := all.dueList(now)
-	if list == nil || all.sent >= groupWindow/2 || all.sentBytes >= groupWindowBytes/2 {
+func (r *repeats) next(now int64) *repeat {
+	list := r.dueList(now)
+	if list == nil || r.sent >= groupWindow/2 || r.sentBytes >= groupWindowBytes/2 {
 		return nil
 	}
 	p := takeFirst(list)
-	all.sent++
-	all.sentBytes += p.size
-	p.lastBalance = all.balance
-	if p.crashed {
-		all.suspectWindow = 1
+	r.sent++
+	r.sentBytes += p.size
+	p.lastBalance = r.balance
+	if p.state == crashing {
+		r.suspectWindow = 1
+	} else if p.state == suspect && r.suspectWindow == 1 {
+		p.state = isolated
 	}
-	p.alone = p.suspect && all.suspectWindow == 1
-	if p.suspect {
-		all.sentSuspects++
+	if p.state != ordinary {
+		r.sentSuspects++
 	}
 	return p
 }
 
 // dueList returns the list whose first repeat may be sent now, or nil.
-func (all *repeats) dueList(now int64) *[]*repeat {
-	if len(all.suspects) > 0 {
-		first, window := all.suspects[0], all.suspectWindow
-		if first.crashed {
+func (r *repeats) dueList(now int64) *[]*repeat {
+	if len(r.suspects) > 0 {
+		first, window := r.suspects[0], r.suspectWindow
+		if first.state == crashing {
 			window = 1
 		}
-		if first.due <= now && all.sentSuspects < window {
-			return &all.suspects
+		if first.due <= now && r.sentSuspects < window {
+			return &r.suspects
 		}
 	}
-	if len(all.waiting) > 0 && all.waiting[0].due <= now {
-		return &all.waiting
+	if len(r.waiting) > 0 && r.waiting[0].due <= now {
+		return &r.waiting
 	}
 	return nil
 }
@@ -330,15 +343,15 @@ func takeFirst(list *[]*repeat) *repeat {
 }
 
 // abandon forgets a repeat that next has returned.
-func (all *repeats) abandon(p *repeat) {
-	all.leaveWorker(p, false)
-	all.remove(p)
+func (r *repeats) abandon(p *repeat) {
+	r.leaveWorker(p, false)
+	r.remove(p)
 }
 
-// nextRefused returns the events to set aside with one write. The caller must then pass each to remove or notStored.
-func (all *repeats) nextRefused() (batch []*repeat) {
-	for bytes := 0; len(all.refused) > 0 && len(batch) < groupWindow && bytes < maxWriteBytes; {
-		p := takeFirst(&all.refused)
+// nextToSetAside returns the events to set aside with one write. The caller must then pass each to remove or notStored.
+func (r *repeats) nextToSetAside() (batch []*repeat) {
+	for bytes := 0; len(r.toSetAside) > 0 && len(batch) < groupWindow && bytes < maxWriteBytes; {
+		p := takeFirst(&r.toSetAside)
 		batch = append(batch, p)
 		bytes += p.size
 	}
@@ -346,50 +359,50 @@ func (all *repeats) nextRefused() (batch []*repeat) {
 }
 
 // notStored has an event repeated that could not be set aside.
-func (all *repeats) notStored(p *repeat, err error, now int64) {
+func (r *repeats) notStored(p *repeat, err error, now int64) {
 	cause := p.cause
-	all.countFailure(p, ending{kind: naked}, now)
+	r.countFailure(p, ending{kind: endedByNak}, now)
 	p.cause = fmt.Errorf("%v: %w", err, cause)
-	all.schedule(p, now+int64(p.backoff.next()))
+	r.schedule(p, now+int64(p.backoff.Next()))
 }
 
 // remove forgets a repeat that is in no list.
-func (all *repeats) remove(p *repeat) {
-	delete(all.all, p)
-	all.bytes -= p.size
-	if len(all.all) == 0 {
-		all.all = nil // a map never shrinks
+func (r *repeats) remove(p *repeat) {
+	delete(r.members, p)
+	r.bytes -= p.size
+	if len(r.members) == 0 {
+		r.members = nil // a map never shrinks
 	}
 }
 
 // removeListed forgets those repeats in the lists for which gone returns true.
-func (all *repeats) removeListed(gone func(*delivery.Event) bool) {
-	for _, list := range []*[]*repeat{&all.suspects, &all.waiting, &all.refused} {
+func (r *repeats) removeListed(gone func(*delivery.Event) bool) {
+	for _, list := range []*[]*repeat{&r.suspects, &r.waiting, &r.toSetAside} {
 		*list = slices.DeleteFunc(*list, func(p *repeat) bool {
 			if !gone(p.event) {
 				return false
 			}
-			all.remove(p)
+			r.remove(p)
 			return true
 		})
 	}
 }
 
 // report describes the repeats by the one that has failed for longest.
-func (all *repeats) report(now int64) delivery.GroupReport {
-	r := delivery.GroupReport{Waiting: all.idle(), Full: all.full()}
+func (r *repeats) report(now int64) delivery.GroupReport {
+	report := delivery.GroupReport{Waiting: r.idle(), Full: r.full()}
 	var worst *repeat
-	for p := range all.all {
+	for p := range r.members {
 		if p.failures > 0 && (worst == nil || compareFailures(p, worst) > 0) {
 			worst = p
 		}
 	}
 	if worst == nil {
-		return r
+		return report
 	}
-	r.Failures, r.Cause = worst.failures, worst.cause
-	r.FirstFailure, r.LastFailure = time.Duration(now-worst.firstFailure), time.Duration(now-worst.lastFailure)
-	return r
+	report.Failures, report.Cause = worst.failures, worst.cause
+	report.FirstFailure, report.LastFailure = time.Duration(now-worst.firstFailure), time.Duration(now-worst.lastFailure)
+	return report
 }
 
 func compareFailures(a, b *repeat) int {

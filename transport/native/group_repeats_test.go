@@ -66,12 +66,12 @@ func TestDelayBeforeARepeat(t *testing.T) {
 		ending ending
 		want   []time.Duration
 	}{
-		"Nak":               {ending{kind: naked}, backoff},
+		"Nak":               {ending{kind: endedByNak}, backoff},
 		"timeout":           {ending{kind: timedOut}, backoff},
 		"not sent":          {ending{kind: unsent}, backoff},
 		"lost, then alone":  {ending{kind: lost}, append([]time.Duration{0}, backoff...)},
-		"Nak with a delay":  {ending{kind: naked, delay: time.Minute}, []time.Duration{time.Minute, time.Minute}},
-		"Nak with one of 1": {ending{kind: naked, delay: 1}, []time.Duration{50 * ms, 50 * ms}},
+		"Nak with a delay":  {ending{kind: endedByNak, delay: time.Minute}, []time.Duration{time.Minute, time.Minute}},
+		"Nak with one of 1": {ending{kind: endedByNak, delay: 1}, []time.Duration{50 * ms, 50 * ms}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var r repeatsRun
@@ -97,7 +97,7 @@ func TestDelayBeforeARepeat(t *testing.T) {
 func TestNextDueIsTheEarliestOfRepeatsAndSuspects(t *testing.T) {
 	for _, nakDelay := range []time.Duration{firstBackoff, time.Hour} {
 		var r repeatsRun
-		r.add(new(delivery.Event), 1, ending{kind: naked, delay: nakDelay}, r.now, 0)
+		r.add(new(delivery.Event), 1, ending{kind: endedByNak, delay: nakDelay}, r.now, 0)
 		r.wait(time.Millisecond)
 		r.first(lost, 1)
 		r.end(lost, r.wantSent(t, 1)...)
@@ -120,16 +120,16 @@ func TestWhenAFailingEventIsSetAside(t *testing.T) {
 		steps   []step // the attempts after the first, ten seconds apart
 		want    bool   // after the last
 	}{
-		"others succeed":                  {retry: time.Second, kind: naked, inDoubt: true, steps: []step{{acks: 1}, {}}, want: true},
-		"two failures":                    {retry: time.Second, kind: naked, steps: []step{{acks: 1}}},
-		"for exactly --retry":             {retry: 20 * time.Second, kind: naked, steps: []step{{acks: 1}, {}}, want: true},
-		"not for long enough":             {retry: 21 * time.Second, kind: naked, steps: []step{{acks: 1}, {}}},
-		"without --retry":                 {kind: naked, steps: []step{{acks: 1}, {}, {}, {}}},
-		"as many fail as succeed":         {retry: time.Second, kind: naked, inDoubt: true, steps: []step{{acks: 2, failures: 2}, {}}},
-		"one more succeeds than fails":    {retry: time.Second, kind: naked, inDoubt: true, steps: []step{{acks: 3, failures: 2}, {}}, want: true},
+		"others succeed":                  {retry: time.Second, kind: endedByNak, inDoubt: true, steps: []step{{acks: 1}, {}}, want: true},
+		"two failures":                    {retry: time.Second, kind: endedByNak, steps: []step{{acks: 1}}},
+		"for exactly --retry":             {retry: 20 * time.Second, kind: endedByNak, steps: []step{{acks: 1}, {}}, want: true},
+		"not for long enough":             {retry: 21 * time.Second, kind: endedByNak, steps: []step{{acks: 1}, {}}},
+		"without --retry":                 {kind: endedByNak, steps: []step{{acks: 1}, {}, {}, {}}},
+		"as many fail as succeed":         {retry: time.Second, kind: endedByNak, inDoubt: true, steps: []step{{acks: 2, failures: 2}, {}}},
+		"one more succeeds than fails":    {retry: time.Second, kind: endedByNak, inDoubt: true, steps: []step{{acks: 3, failures: 2}, {}}, want: true},
 		"others succeed only meanwhile":   {retry: time.Second, kind: timedOut, steps: []step{{}, {acksDuring: 100}}},
-		"nothing else happens":            {retry: time.Second, kind: naked, steps: []step{{}, {}}, want: true},
-		"nothing else, after another one": {retry: time.Second, kind: naked, inDoubt: true, steps: []step{{}, {}, {}}},
+		"nothing else happens":            {retry: time.Second, kind: endedByNak, steps: []step{{}, {}}, want: true},
+		"nothing else, after another one": {retry: time.Second, kind: endedByNak, inDoubt: true, steps: []step{{}, {}, {}}},
 		"only timeouts":                   {retry: time.Second, kind: timedOut, steps: []step{{}, {}, {}, {}}},
 		"timeouts while others succeed":   {retry: time.Second, kind: timedOut, steps: []step{{acks: 1}, {}}, want: true},
 		"never sent":                      {retry: time.Second, kind: unsent, steps: []step{{acks: 1}, {}, {}, {}}},
@@ -138,7 +138,7 @@ func TestWhenAFailingEventIsSetAside(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := repeatsRun{retry: test.retry}
-			if test.kind == naked {
+			if test.kind == endedByNak {
 				r.delay = 10 * time.Second
 			}
 			if test.inDoubt {
@@ -149,13 +149,13 @@ func TestWhenAFailingEventIsSetAside(t *testing.T) {
 				r.wait(10 * time.Second)
 				r.ackOthers(s.acks)
 				for range s.failures {
-					r.add(new(delivery.Event), 1, ending{kind: naked, delay: time.Hour}, r.now, r.retry)
+					r.add(new(delivery.Event), 1, ending{kind: endedByNak, delay: time.Hour}, r.now, r.retry)
 				}
 				sent := r.wantSent(t, 1)
 				r.ackOthers(s.acksDuring)
 				r.end(test.kind, sent...)
 			}
-			if got := r.nextRefused() != nil; got != test.want {
+			if got := r.nextToSetAside() != nil; got != test.want {
 				t.Errorf("set aside: %t", got)
 			}
 		})
@@ -167,12 +167,12 @@ func TestTimeoutsCountApartForRetry(t *testing.T) {
 		retry    time.Duration
 		attempts []endingKind // ten seconds apart; the last sets the event aside
 	}{
-		"three Naks":               {firstBackoff, []endingKind{naked, timedOut, naked, timedOut, naked}},
-		"three timeouts in a row":  {firstBackoff, []endingKind{timedOut, timedOut, naked, timedOut, timedOut, timedOut}},
-		"each has its own backoff": {7 * firstBackoff, []endingKind{timedOut, naked, naked, naked, naked}},
-		"a crash counts with Naks": {10 * time.Second, []endingKind{naked, naked, lost, lost}},
-		"a timeout loses no delay": {7 * firstBackoff, []endingKind{naked, timedOut, naked, timedOut, naked, timedOut, naked}},
-		"the time of timeouts":     {30 * time.Second, []endingKind{naked, timedOut, timedOut, timedOut, timedOut}},
+		"three Naks":               {firstBackoff, []endingKind{endedByNak, timedOut, endedByNak, timedOut, endedByNak}},
+		"three timeouts in a row":  {firstBackoff, []endingKind{timedOut, timedOut, endedByNak, timedOut, timedOut, timedOut}},
+		"each has its own backoff": {7 * firstBackoff, []endingKind{timedOut, endedByNak, endedByNak, endedByNak, endedByNak}},
+		"a crash counts with Naks": {10 * time.Second, []endingKind{endedByNak, endedByNak, lost, lost}},
+		"a timeout loses no delay": {7 * firstBackoff, []endingKind{endedByNak, timedOut, endedByNak, timedOut, endedByNak, timedOut, endedByNak}},
+		"the time of timeouts":     {30 * time.Second, []endingKind{endedByNak, timedOut, timedOut, timedOut, timedOut}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := repeatsRun{retry: test.retry}
@@ -185,7 +185,7 @@ func TestTimeoutsCountApartForRetry(t *testing.T) {
 			if got := r.report(r.now); got.FirstFailure != time.Duration(r.now) {
 				t.Errorf("the report omits failures: %+v", got)
 			}
-			if r.nextRefused() == nil {
+			if r.nextToSetAside() == nil {
 				t.Error("the event is not set aside")
 			}
 		})
@@ -198,17 +198,17 @@ func TestAttemptsOfARefusedEventDoNotDependOnItsWaits(t *testing.T) {
 		nak   ending
 		want  int
 	}{
-		{5 * time.Second, ending{kind: naked}, 8},
-		{time.Minute, ending{kind: naked}, 19},
-		{time.Minute, ending{kind: naked, delay: 10 * time.Second}, 7},
-		{time.Minute, ending{kind: naked, delay: 10 * time.Second, took: 10 * time.Second}, 4},
-		{time.Minute, ending{kind: naked, took: time.Hour}, 3},
+		{5 * time.Second, ending{kind: endedByNak}, 8},
+		{time.Minute, ending{kind: endedByNak}, 19},
+		{time.Minute, ending{kind: endedByNak, delay: 10 * time.Second}, 7},
+		{time.Minute, ending{kind: endedByNak, delay: 10 * time.Second, took: 10 * time.Second}, 4},
+		{time.Minute, ending{kind: endedByNak, took: time.Hour}, 3},
 	} {
 		for _, wait := range []time.Duration{10 * time.Second, time.Hour} {
 			var r repeatsRun
 			r.add(new(delivery.Event), 1, test.nak, r.now, test.retry)
 			attempts := 1
-			for ; r.nextRefused() == nil && attempts < 100; attempts++ {
+			for ; r.nextToSetAside() == nil && attempts < 100; attempts++ {
 				r.wait(wait)
 				r.ended(r.wantSent(t, 0)[0], test.nak, r.now, test.retry)
 			}
@@ -221,12 +221,12 @@ func TestAttemptsOfARefusedEventDoNotDependOnItsWaits(t *testing.T) {
 
 func TestOneEventIsSetAsidePerRetryWhileAllFail(t *testing.T) {
 	r := repeatsRun{retry: 15 * time.Second, delay: 5 * time.Second}
-	r.first(naked, 1, 2, 3, 4, 5)
+	r.first(endedByNak, 1, 2, 3, 4, 5)
 	var got []int
 	for range 9 {
 		r.wait(5 * time.Second)
-		r.end(naked, r.sendAll()...)
-		got = append(got, len(r.refused))
+		r.end(endedByNak, r.sendAll()...)
+		got = append(got, len(r.toSetAside))
 	}
 	if diff := cmp.Diff([]int{0, 0, 1, 1, 1, 2, 2, 2, 3}, got); diff != "" {
 		t.Error(diff)
@@ -238,7 +238,7 @@ func TestSuspectsRestartWithAWindowThatGrowsWithEachAnswer(t *testing.T) {
 	r.first(lost, 1, 2, 3, 4, 5, 6, 7, 8, 9)
 	r.acknowledged(r.wantSent(t, 1)[0])
 	sent := r.wantSent(t, 2, 3)
-	r.end(naked, sent[0])
+	r.end(endedByNak, sent[0])
 	sent = append(sent[1:], r.wantSent(t, 4, 5)...)
 	r.end(timedOut, sent[0]) // that is no answer
 	sent = append(sent[1:], r.wantSent(t, 6)...)
@@ -261,7 +261,7 @@ func TestSuspectsRestartWithAWindowThatGrowsWithEachAnswer(t *testing.T) {
 	}
 	sent = r.wantSent(t, 9)
 	r.acknowledged(sent[0])
-	if last := r.wantSent(t, 5)[0]; !last.alone {
+	if last := r.wantSent(t, 5)[0]; last.state != crashing || r.suspectWindow != 1 {
 		t.Error("it was not sent alone")
 	}
 }
@@ -285,9 +285,9 @@ func TestSuspectThatHasCrashedAWorkerFollowsThoseThatAreLostLater(t *testing.T) 
 	r.acknowledged(r.wantSent(t, 3)[0])
 	sent := r.wantSent(t, 1)
 	r.first(lost, 4)
-	r.end(naked, sent...) // it is no suspect any more
+	r.end(endedByNak, sent...) // it is no suspect any more
 	r.wait(lastBackoff)
-	if sent = r.wantSent(t, 4, 1); sent[1].crashed || sent[1].alone {
+	if sent = r.wantSent(t, 4, 1); sent[1].state != ordinary {
 		t.Errorf("after a Nak, it is %+v", *sent[1])
 	}
 }
@@ -316,7 +316,7 @@ func TestLimitsOfRepeats(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var r repeatsRun
 			for range test.events {
-				r.add(new(delivery.Event), test.size, ending{kind: naked}, r.now, 0)
+				r.add(new(delivery.Event), test.size, ending{kind: endedByNak}, r.now, 0)
 			}
 			r.wait(firstBackoff)
 			sent := r.sendAll()
@@ -338,7 +338,7 @@ func TestEventsAreSetAsideInLimitedBatches(t *testing.T) {
 			r.add(new(delivery.Event), size, ending{kind: terminated}, r.now, 0)
 		}
 		var got []int
-		for batch := r.nextRefused(); batch != nil; batch = r.nextRefused() {
+		for batch := r.nextToSetAside(); batch != nil; batch = r.nextToSetAside() {
 			got = append(got, len(batch))
 		}
 		if !slices.Equal(got, want) {
@@ -349,9 +349,9 @@ func TestEventsAreSetAsideInLimitedBatches(t *testing.T) {
 
 func TestReportDescribesTheEventThatHasFailedForLongest(t *testing.T) {
 	var r repeatsRun
-	r.add(new(delivery.Event), 1, ending{kind: naked, delay: time.Hour}, r.now, 0)
+	r.add(new(delivery.Event), 1, ending{kind: endedByNak, delay: time.Hour}, r.now, 0)
 	r.wait(time.Second)
-	r.first(naked, 1)
+	r.first(endedByNak, 1)
 	r.first(unsent, 2)
 	r.wait(2 * time.Second)
 	r.end(timedOut, r.wantSent(t, 1, 2)[0])
@@ -368,7 +368,7 @@ func TestRankOfAWorker(t *testing.T) {
 		since          time.Duration // the last failure
 		hung           bool
 	}
-	rank := func(s state, isRepeat bool) int64 {
+	rank := func(s state, isRepeat bool) rank {
 		var w workload
 		w.busy.Store(s.busy)
 		w.hung.Store(s.hung)
@@ -400,8 +400,8 @@ func TestRankOfAWorker(t *testing.T) {
 		"it gets one repeat at a time":     {isRepeat: true, better: state{busy: 100, failures: 4}, worse: state{busy: 1, failures: 1, hung: true, since: time.Hour}},
 		"a new event may go to a hung one": {better: state{failures: 1, hung: true}, worse: state{busy: 1}},
 	} {
-		if better, worse := rank(test.better, test.isRepeat), rank(test.worse, test.isRepeat); better >= worse {
-			t.Errorf("%s: the ranks are %d and %d", name, better, worse)
+		if better, worse := rank(test.better, test.isRepeat), rank(test.worse, test.isRepeat); !better.betterThan(worse) || worse.betterThan(better) {
+			t.Errorf("%s: the ranks are %+v and %+v", name, better, worse)
 		}
 	}
 }
@@ -431,15 +431,15 @@ func endingOfAnswer(payload []byte, took time.Duration) ending {
 
 func TestEndingOfAnAnswer(t *testing.T) {
 	for answer, want := range map[string]ending{
-		`-NAK`:                       {kind: naked},
-		`-NAK {"delay": 3000000000}`: {kind: naked, delay: 3 * time.Second},
-		`-NAK {"delay":1.5e9}`:       {kind: naked, delay: 1500 * time.Millisecond},
-		`-NAK {"delay": 1e300}`:      {kind: naked, delay: time.Hour},
-		`-NAK {"delay": -5}`:         {kind: naked},
-		`-NAK {"delay": "soon"}`:     {kind: naked},
-		"-NAK 90s\r\n":               {kind: naked, delay: 90 * time.Second},
-		`-NAK 25h`:                   {kind: naked, delay: time.Hour},
-		`-NAK -1s`:                   {kind: naked},
+		`-NAK`:                       {kind: endedByNak},
+		`-NAK {"delay": 3000000000}`: {kind: endedByNak, delay: 3 * time.Second},
+		`-NAK {"delay":1.5e9}`:       {kind: endedByNak, delay: 1500 * time.Millisecond},
+		`-NAK {"delay": 1e300}`:      {kind: endedByNak, delay: time.Hour},
+		`-NAK {"delay": -5}`:         {kind: endedByNak},
+		`-NAK {"delay": "soon"}`:     {kind: endedByNak},
+		"-NAK 90s\r\n":               {kind: endedByNak, delay: 90 * time.Second},
+		`-NAK 25h`:                   {kind: endedByNak, delay: time.Hour},
+		`-NAK -1s`:                   {kind: endedByNak},
 		`+TERM`:                      {kind: terminated, cause: errTerminated},
 	} {
 		if got := endingOfAnswer([]byte(answer), 0); got != want {
@@ -449,10 +449,10 @@ func TestEndingOfAnAnswer(t *testing.T) {
 	if got := endingOf(verdictOf([]byte("+TERM no\x1b[2J stock"))).cause.Error(); got != `the worker has called Term: "no\x1b[2J stock"` {
 		t.Errorf("the cause of a Term is %s", got)
 	}
-	if got := endingOfAnswer([]byte("-NAK 2s"), 1500*time.Microsecond); got != (ending{kind: naked, delay: 2 * time.Second, took: 1500 * time.Microsecond}) {
+	if got := endingOfAnswer([]byte("-NAK 2s"), 1500*time.Microsecond); got != (ending{kind: endedByNak, delay: 2 * time.Second, took: 1500 * time.Microsecond}) {
 		t.Errorf("a Nak that took 1.5 ms: got %+v", got)
 	}
-	if got := endingOf(verdictFailed, nil); got != (ending{kind: naked}) {
+	if got := endingOf(verdictFailed, nil); got != (ending{kind: endedByNak}) {
 		t.Errorf("a Nak from v0.10.0: got %+v", got)
 	}
 	if unmarked, marked := endingOf(verdictUnsent, nil), endingOf(verdictUnsent, []byte(detailUnsent)); unmarked.kind != lost || marked.kind != unsent {

@@ -4,7 +4,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"floe/topics"
 	"floe/topics/subject"
 	"floe/transport/delivery"
 )
@@ -29,7 +28,7 @@ type groupSender struct {
 	// Used only by the goroutine that has set running.
 	router    router
 	converter converter
-	sites     sites
+	nodes     workerNodes
 	tokens    tokenSource
 	taken     []*delivery.Event
 	reply     []byte
@@ -93,12 +92,15 @@ func (s *groupSender) Flush() {
 func (s *groupSender) send() {
 	defer s.router.burst.Flush()
 	defer func() { clear(s.router.matches) }()
-	s.readPrefetch()
-	if s.prefetch > 0 {
-		s.native.workerless.add(s) // a new member brings places
+	if v := s.native.config.Group.View(); v.Index != s.index && v.Graph.HasGroup(s.topic, s.group) {
+		s.index = v.Index
+		s.prefetch = v.Graph.Prefetch(s.topic, s.group)
 	}
-	s.findSites()
-	if len(s.sites.list) == 0 {
+	if s.prefetch > 0 {
+		s.native.waitingSenders.add(s) // a new member brings places
+	}
+	s.findNodes()
+	if len(s.nodes.list) == 0 {
 		s.awaitWorker()
 		return
 	}
@@ -108,21 +110,10 @@ func (s *groupSender) send() {
 	}
 }
 
-func (s *groupSender) readPrefetch() {
-	v := s.native.config.Group.View()
-	if v.Index == s.index {
-		return
-	}
-	s.index = v.Index
-	if declared := v.Graph.FindSubscription(s.topic, topics.GroupIdentity(s.group)); declared != nil {
-		s.prefetch = declared.Prefetch
-	}
-}
-
-// findSites sets s.sites and the router's matches.
-func (s *groupSender) findSites() {
+// findNodes sets s.nodes and the router's matches.
+func (s *groupSender) findNodes() {
 	s.router.matches = s.native.subjects.Match(s.router.matches[:0], s.router.subject)
-	s.sites.find(s.native, s.router.matches, s.group)
+	s.nodes.find(s.native, s.router.matches, s.group)
 }
 
 // awaitWorker begins a backoff if events wait. The group's next worker ends it.
@@ -132,10 +123,10 @@ func (s *groupSender) awaitWorker() {
 		return
 	}
 	s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: delivery.ErrNoWorker})
-	s.native.workerless.add(s)
-	s.findSites()
-	if len(s.sites.list) > 0 { // it has come meanwhile
-		s.native.workerless.retry(s.group)
+	s.native.waitingSenders.add(s)
+	s.findNodes()
+	if len(s.nodes.list) > 0 { // it has come meanwhile
+		s.native.waitingSenders.retry(s.group)
 	}
 }
 
@@ -147,7 +138,7 @@ func (s *groupSender) noticeWorker() {
 
 // sendRepeats sends the repeats that are due.
 func (s *groupSender) sendRepeats() {
-	for _, free := s.sites.freePlaces(s.prefetch); free > 0; free-- {
+	for _, free := s.nodes.freePlaces(s.prefetch); free > 0; free-- {
 		p := s.flight.nextRepeat()
 		if p == nil {
 			return
@@ -158,7 +149,7 @@ func (s *groupSender) sendRepeats() {
 
 // sendNew sends events from the backlog, and reports whether there may be more to send.
 func (s *groupSender) sendNew() (more bool) {
-	free, _ := s.sites.freePlaces(s.prefetch)
+	free, _ := s.nodes.freePlaces(s.prefetch)
 	events, bytes := s.flight.roomForNew()
 	events = min(events, free)
 	if events <= 0 || bytes <= 0 {
@@ -172,11 +163,11 @@ func (s *groupSender) sendNew() (more bool) {
 	return len(s.taken) == events || !s.receiver.Rest()
 }
 
-// deliver sends an event to the best site. p is nil for its first attempt.
+// deliver sends an event to the best node. p is nil for its first attempt.
 func (s *groupSender) deliver(ev *delivery.Event, p *repeat) {
 	n, r := s.native, &s.router
 	now := n.budget.Now()
-	at := s.sites.best(p != nil, now)
+	at := s.nodes.best(p != nil, now)
 	a := &attempt{token: s.tokens.next(), flight: &s.flight, via: at.via, load: at.load, event: ev, size: len(ev.Tail), repeat: p}
 	a.place = &at.load.newEvents
 	if p != nil {
@@ -215,5 +206,5 @@ func (s *groupSender) Close() {
 	s.closed = true
 	s.mu.Unlock()
 	s.flight.close()
-	s.native.workerless.remove(s)
+	s.native.waitingSenders.remove(s)
 }

@@ -2,14 +2,14 @@ package native
 
 import "sync"
 
-// workerless holds the senders that a new member wakes: those that have found none, and those with a prefetch.
+// waitingSenders holds the senders that a new member wakes: those that have found none, and those with a prefetch.
 // It is safe for concurrent use, and its lock comes after all others.
-type workerless struct {
+type waitingSenders struct {
 	mu      sync.Mutex
 	byGroup map[string]map[*groupSender]struct{}
 }
 
-func (w *workerless) add(s *groupSender) {
+func (w *waitingSenders) add(s *groupSender) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.byGroup == nil {
@@ -21,7 +21,7 @@ func (w *workerless) add(s *groupSender) {
 	w.byGroup[s.group][s] = struct{}{}
 }
 
-func (w *workerless) remove(s *groupSender) {
+func (w *waitingSenders) remove(s *groupSender) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.byGroup[s.group], s)
@@ -31,13 +31,13 @@ func (w *workerless) remove(s *groupSender) {
 }
 
 // retry makes the senders for the groups of that name look for a worker again.
-func (w *workerless) retry(group string) {
+func (w *waitingSenders) retry(group string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.retryLocked(group)
 }
 
-func (w *workerless) retryAll() {
+func (w *waitingSenders) retryAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for group := range w.byGroup {
@@ -45,7 +45,7 @@ func (w *workerless) retryAll() {
 	}
 }
 
-func (w *workerless) retryLocked(group string) {
+func (w *waitingSenders) retryLocked(group string) {
 	for s := range w.byGroup[group] {
 		go s.noticeWorker() // the caller may hold Native.mu
 	}

@@ -232,22 +232,23 @@ func (s *subscription) worker() *subscription {
 	return s
 }
 
-// leastBusy returns the route to the local member of a group that has the lowest rank, or nil. It chooses among equals at
+// leastBusy returns the route to the local member of a group that has the best rank, or nil. It chooses among equals at
 // random, and leaves out those that have refused.
 func leastBusy(matches []*subscription, group []byte, refused []*subscription, isRepeat bool, now int64) (best *subscription) {
-	var least, equals int64
+	var least rank
+	var equals int64
 	for _, entry := range matches {
 		if entry.members == nil || entry.group != string(group) {
 			continue
 		}
 		entry.members.mu.RLock()
 		for _, s := range entry.members.list {
-			busy := s.worker().work.rank(isRepeat, 1, now)
-			if best != nil && busy > least || slices.Contains(refused, s) {
+			own := s.worker().work.rank(isRepeat, 1, now)
+			if best != nil && least.betterThan(own) || slices.Contains(refused, s) {
 				continue
 			}
-			if best == nil || busy < least {
-				least, equals = busy, 0
+			if best == nil || own != least {
+				least, equals = own, 0
 			}
 			equals++
 			if rand.Int64N(equals) == 0 {

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 )
@@ -16,7 +17,7 @@ const (
 // safe for concurrent use.
 type workload struct {
 	busy     atomic.Int32 // unanswered events
-	failures atomic.Int32 // since its last acknowledgement
+	failures atomic.Int64 // since its last acknowledgement
 	failedAt atomic.Int64 // see Budget.Now
 
 	begun  atomic.Int64 // numbers its events
@@ -40,37 +41,46 @@ func (w *workload) noteEnd(number int64, timedOut bool) {
 	}
 }
 
-// maxFailures keeps the count of a long outage from overflowing.
-const maxFailures = 1 << 24
-
 func (w *workload) noteFailure(now int64) {
-	if w.failures.Load() < maxFailures {
-		w.failures.Add(1)
-	}
+	w.failures.Add(1)
 	w.failedAt.Store(now)
 }
 
 func (w *workload) noteAck() { w.failures.Store(0) }
 
-// rank is lowest for the worker or node that should get an event. A broken one answers at once, so without its failures it
-// would always be the least busy.
-func (w *workload) rank(isRepeat bool, members, now int64) int64 {
-	const loadBits, fractionBits = 48, 16
-	busy, failures := int64(w.busy.Load()), int64(w.failures.Load())
+// rank orders the workers or nodes that could get an event. Earlier fields weigh more.
+type rank struct {
+	class    int64   // below broken, the number of failures in a row
+	load     float64 // events for each member
+	failures int64   // if they are too few for a class
+}
+
+// The classes of a rank. For a new event, all are healthy.
+const (
+	healthy = 0
+	broken  = brokenAfter
+	hung    = broken + 1
+)
+
+func (a rank) betterThan(b rank) bool {
+	return cmp.Or(cmp.Compare(a.class, b.class), cmp.Compare(a.load, b.load), cmp.Compare(a.failures, b.failures)) < 0
+}
+
+func (w *workload) rank(isRepeat bool, members, now int64) rank {
+	busy, failures := int64(w.busy.Load()), w.failures.Load()
 	dueForProbe := busy == 0 && now-w.failedAt.Load() >= int64(probeAfter)
+	load := float64(busy) / float64(members)
 	switch {
 	case isRepeat && w.hung.Load() && dueForProbe: // it may have recovered, and the others may refuse everything
-		return brokenAfter << loadBits
+		return rank{class: broken}
 	case isRepeat && w.hung.Load():
-		return (brokenAfter+1)<<loadBits + busy<<fractionBits/members
-	case isRepeat && failures <= 1: // one may be the repeat's own, so it decides only between equal loads
-		return busy<<fractionBits/members + failures
+		return rank{class: hung, load: load}
+	case isRepeat && failures <= 1: // one may be the repeat's own
+		return rank{class: healthy, load: load, failures: failures}
 	case isRepeat:
-		return min(failures, brokenAfter)<<loadBits + busy<<fractionBits/members
+		return rank{class: min(failures, broken), load: load}
+	case failures >= brokenAfter && !dueForProbe: // it answers at once, and would always be the least busy
+		load = float64(busy+failures) / float64(members)
 	}
-	load := busy
-	if failures >= brokenAfter && !dueForProbe {
-		load += failures
-	}
-	return load << fractionBits / members
+	return rank{class: healthy, load: load}
 }

@@ -318,7 +318,7 @@ func (n *Native) noteAck(in *inlet, seq uint64) {
 	n.mu.Lock()
 	if in.acked == 0 {
 		in.established = time.Now()
-		n.workerless.retryAll() // the workers of that node can answer now
+		n.waitingSenders.retryAll() // the workers of that node can answer now
 	}
 	if b := in.breach; b != nil {
 		in.breach = nil

@@ -36,7 +36,7 @@ func (n *Native) index(s *subscription) {
 	}
 	p := pattern{s.Pattern, s.group}
 	entry := n.groups[p]
-	defer n.workerless.retry(s.group)
+	defer n.waitingSenders.retry(s.group)
 	if entry == nil {
 		entry = newSubscription(p)
 		entry.members, n.groups[p] = new(members), entry

@@ -88,16 +88,16 @@ type Config struct {
 // Native serves the connection-scoped subscribers and publishers of one node. It implements delivery.Tap: events reach
 // subscribers and other nodes through Push. It is safe for concurrent use.
 type Native struct {
-	config     Config
-	log        hclog.Logger
-	wants      atomic.Pointer[interest]
-	budget     *delivery.Budget
-	counts     counts
-	unclaimed  atomic.Uint64 // see UnclaimedReplies
-	signer     *signer
-	origin     string // see originOf
-	attempts   attempts
-	workerless workerless
+	config         Config
+	log            hclog.Logger
+	wants          atomic.Pointer[interest]
+	budget         *delivery.Budget
+	counts         counts
+	unclaimed      atomic.Uint64 // see UnclaimedReplies
+	signer         *signer
+	origin         string // see originOf
+	attempts       attempts
+	waitingSenders waitingSenders
 	// subjects indexes the subscriptions by subject, both local and remote.
 	subjects subject.Index[*subscription]
 	bundles  atomic.Pointer[bundleLimit]

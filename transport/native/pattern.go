@@ -148,7 +148,7 @@ func (n *Native) setPattern(o *outlet, p pattern, count int64) {
 		n.subjects.Remove(&s.Entry)
 	}
 	if p.group != "" && count > 0 {
-		n.workerless.retry(p.group)
+		n.waitingSenders.retry(p.group)
 	}
 }
 

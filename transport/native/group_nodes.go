@@ -5,48 +5,48 @@ import (
 	"slices"
 )
 
-// site is a node with members of a queue group.
-type site struct {
+// workerNode is a node with members of a queue group.
+type workerNode struct {
 	via     *outlet // nil for this node
 	members int64
 	stalled bool
 	load    *workload
 }
 
-// sites chooses among the nodes that have members of a queue group. It is not safe for concurrent use.
-type sites struct {
-	list  []site
+// workerNodes chooses among the nodes that have members of a queue group. It is not safe for concurrent use.
+type workerNodes struct {
+	list  []workerNode
 	loads map[string]*workload // by node id, or "" for this node
 }
 
 // find lists, in random order, the nodes of those subscriptions that are members of the group. Nodes behind a stalled stream
 // count only if there is no other.
-func (all *sites) find(n *Native, matches []*subscription, group string) {
+func (all *workerNodes) find(n *Native, matches []*subscription, group string) {
 	all.list = all.list[:0]
 	for _, member := range matches {
 		if member.group == group {
 			all.add(n, member)
 		}
 	}
-	if slices.ContainsFunc(all.list, func(at site) bool { return !at.stalled }) {
-		all.list = slices.DeleteFunc(all.list, func(at site) bool { return at.stalled })
+	if slices.ContainsFunc(all.list, func(at workerNode) bool { return !at.stalled }) {
+		all.list = slices.DeleteFunc(all.list, func(at workerNode) bool { return at.stalled })
 	}
 	rand.Shuffle(len(all.list), func(i, j int) { all.list[i], all.list[j] = all.list[j], all.list[i] })
 }
 
-func (all *sites) add(n *Native, member *subscription) {
+func (all *workerNodes) add(n *Native, member *subscription) {
 	via := member.outlet
-	if i := slices.IndexFunc(all.list, func(at site) bool { return at.via == via }); i >= 0 {
+	if i := slices.IndexFunc(all.list, func(at workerNode) bool { return at.via == via }); i >= 0 {
 		all.list[i].members += member.weight.Load()
 		return
 	}
 	answers, stalled := n.pathTo(via)
 	if answers {
-		all.list = append(all.list, site{via: via, members: member.weight.Load(), stalled: stalled, load: all.loadOf(via)})
+		all.list = append(all.list, workerNode{via: via, members: member.weight.Load(), stalled: stalled, load: all.loadOf(via)})
 	}
 }
 
-func (all *sites) loadOf(via *outlet) *workload {
+func (all *workerNodes) loadOf(via *outlet) *workload {
 	node := ""
 	if via != nil {
 		node = via.node
@@ -61,7 +61,7 @@ func (all *sites) loadOf(via *outlet) *workload {
 }
 
 // freePlaces returns how many more new events and repeats the listed nodes may get. Each kind has its own places.
-func (all *sites) freePlaces(prefetch int) (forNew, forRepeats int) {
+func (all *workerNodes) freePlaces(prefetch int) (forNew, forRepeats int) {
 	if prefetch == 0 {
 		return groupWindow, groupWindow
 	}
@@ -72,11 +72,11 @@ func (all *sites) freePlaces(prefetch int) (forNew, forRepeats int) {
 	return forNew, forRepeats
 }
 
-// best returns the first node with the lowest rank. The list must not be empty.
-func (all *sites) best(isRepeat bool, now int64) site {
+// best returns the first node with the best rank. The list must not be empty.
+func (all *workerNodes) best(isRepeat bool, now int64) workerNode {
 	best := all.list[0]
 	for _, at := range all.list[1:] {
-		if at.load.rank(isRepeat, at.members, now) < best.load.rank(isRepeat, best.members, now) {
+		if at.load.rank(isRepeat, at.members, now).betterThan(best.load.rank(isRepeat, best.members, now)) {
 			best = at
 		}
 	}
