@@ -98,12 +98,25 @@ func (s samples) receivers(stats delivery.Stats, v *fsm.View, workers func(topic
 		}
 		by[name].add(r.stats)
 	}
+	addUnusedGroups(groups, v, maxReceivers-len(all))
 	s.sums(subscriberFamilies, subscribers)
 	s.sums(linkFamilies, links)
 	s.sums(groupFamilies, groups)
 	for name := range groups {
 		if name != (receiverName{}) {
 			s.put(groupWorkers, float64(workers(name.topic, name.receiver)), name.topic, name.receiver)
+		}
+	}
+}
+
+// addUnusedGroups adds up to limit of the declared groups for which this node has had no event, and so has no receiver.
+func addUnusedGroups(groups map[receiverName]*sums, v *fsm.View, limit int) {
+	for t := range v.Graph.WithReceivers() {
+		for _, group := range t.Groups() {
+			if name := (receiverName{t.Name, group}); limit > 0 && groups[name] == nil {
+				groups[name] = &sums{states: map[string]int{"idle": 1}}
+				limit--
+			}
 		}
 	}
 }
