@@ -1,10 +1,18 @@
 package topics
 
+import "strings"
+
 // GroupCategory is the category in the identity of a durable queue group.
 const GroupCategory = "group"
 
 // GroupIdentity returns the identity under which a durable queue group subscribes.
 func GroupIdentity(name string) Identity { return Identity{Name: name, Category: GroupCategory} }
+
+// GroupName returns the queue group that a receiver's identity, written as CATEGORY/NAME, stands for. An Ice subscriber may
+// have such an identity too, so [Graph.HasGroup] decides for a receiver that still exists.
+func GroupName(receiver string) (name string, ok bool) {
+	return strings.CutPrefix(receiver, GroupCategory+"/")
+}
 
 // HasGroup reports whether a durable queue group is declared on a topic.
 func (g *Graph) HasGroup(topic, name string) bool {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -120,7 +119,8 @@ func (r pastRemovals) isGroup(d Discard) bool {
 	if known {
 		return group
 	}
-	return d.Durable && strings.HasPrefix(d.Receiver, topics.GroupCategory+"/")
+	_, named := topics.GroupName(d.Receiver)
+	return d.Durable && named
 }
 
 // cause explains a discard. The hub knows only that a receiver is gone, unless it removed the receiver itself.

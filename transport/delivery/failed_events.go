@@ -61,7 +61,7 @@ func (h *Hub) describeFailed(f failed.File) string {
 // failedGroup returns the queue group that failed events are for, if they are for one.
 func (h *Hub) failedGroup(a failed.Addressee) (group party, found bool) {
 	id, err := proto.ParseIdentity(a.Subscriber)
-	if err != nil || id.Category != topics.GroupCategory {
+	if _, ok := topics.GroupName(a.Subscriber); err != nil || !ok {
 		return party{}, false
 	}
 	group = party{kind: "subscriber", topic: a.Topic, name: labelOf(topics.Identity(id))}.resolve(h.group.View())

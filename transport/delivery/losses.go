@@ -249,11 +249,7 @@ func (h *Hub) recentLosses() finding.List {
 
 // reportLoss reports events that the receiver had in flight. r.mu must be held.
 func (r *Receiver) reportLoss(kind lossKind, events int, cause string) {
-	from := party{kind: r.queue.owner.Kind, topic: r.name, name: r.queue.owner.Name, address: r.address}
-	if r.group != "" {
-		from = from.asGroup()
-	}
-	r.hub.budget.losses.report(r.log, loss{kind: kind, from: from, events: events, cause: cause})
+	r.hub.budget.losses.report(r.log, loss{kind: kind, from: r.party(), events: events, cause: cause})
 }
 
 // ReportDisconnect lists events in the status that were dropped because this node closed their connection. That is only a

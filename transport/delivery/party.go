@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"fmt"
-	"strings"
 
 	"floe/fsm"
 	"floe/topics"
@@ -26,9 +25,17 @@ func (o *Owner) party() party {
 	return p
 }
 
+// party is like [Owner.party] for a caller that holds r.mu.
+func (r *Receiver) party() party {
+	if r.group != "" {
+		return party{kind: groupKind, topic: r.name, name: r.group}
+	}
+	return party{kind: r.queue.owner.Kind, topic: r.name, name: r.queue.owner.Name, address: r.address}
+}
+
 // asGroup turns a subscriber with the identity of a queue group into that group. It returns other parties unchanged.
 func (p party) asGroup() party {
-	name, found := strings.CutPrefix(p.name, topics.GroupCategory+"/")
+	name, found := topics.GroupName(p.name)
 	if !found || p.kind != "subscriber" {
 		return p
 	}
@@ -58,6 +65,14 @@ func (p party) String() string {
 		text += fmt.Sprintf(" (at %s)", p.address)
 	}
 	return text
+}
+
+// noun returns what a log message calls the party.
+func (p party) noun() string {
+	if p.kind == groupKind || p.kind == "link" {
+		return p.kind
+	}
+	return "client"
 }
 
 // logKey returns the key of the party's name in the log.

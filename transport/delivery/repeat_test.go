@@ -243,6 +243,9 @@ func TestSegmentsOfScatteredEventsInFlightCountTowardsTheShare(t *testing.T) {
 			t.Errorf("beside %d events in flight, another topic got: %v", len(held), err)
 		}
 		run.wantStatus("has used its share", "")
+		if err := run.budget.store.WriteBeside(200<<10, func() error { return nil }); err != nil {
+			t.Errorf("their segments keep the events from being set aside: %v", err)
+		}
 		run.cutPower()
 		if full, other := publish("a"), publish("b"); full == nil || other != nil {
 			t.Errorf("after a restart, got %v and %v", full, other)

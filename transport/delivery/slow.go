@@ -47,15 +47,9 @@ func (b *Budget) checkSlow(logged map[*Queue]bool) map[*Queue]bool {
 			still[q] = true
 		case slow && lines < slowLines:
 			still[q], lines = true, lines+1
-			message := "slow client, its backlog is waiting"
-			if q.owner.Kind == "link" {
-				message = "slow link, its backlog is waiting"
-			}
-			if q.owner.group != "" {
-				message = "slow queue group, its backlog is waiting"
-			}
-			b.health.log.Warn(message,
-				append(q.owner.party().logFields(), "events", events, "bytes", bytes, "age", age.Round(time.Second))...)
+			reader := q.owner.party()
+			b.health.log.Warn("slow "+reader.noun()+", its backlog is waiting",
+				append(reader.logFields(), "events", events, "bytes", bytes, "age", age.Round(time.Second))...)
 		}
 	}
 	return still

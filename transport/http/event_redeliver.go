@@ -39,7 +39,8 @@ func (s *eventService) deliverToOne(ctx context.Context, event api.Publish) erro
 		return err
 	case to.Link:
 		return errorf(api.NoSuchLink, "the event is only for the link to %q, which topic %q does not have", *event.Link, event.Topic)
-	case to.Identity.Category == topics.GroupCategory:
+	}
+	if _, ok := topics.GroupName(*event.Subscriber); ok {
 		return errorf(api.NoSubscriber, "the event is only for the queue group %q, which topic %q does not have", to.Identity.Name, event.Topic)
 	}
 	return errorf(api.NoSubscriber, "the event is only for the subscriber %q, which topic %q does not have", *event.Subscriber, event.Topic)

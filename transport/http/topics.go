@@ -203,7 +203,7 @@ func (s *topicService) unsubscribeOp(ctx context.Context, r *http.Request) (fsm.
 		return nil, errorf(api.BadRequest, "%v", err)
 	}
 	topic := queryOf(r).Get("topic")
-	if id.Category == topics.GroupCategory {
+	if _, ok := topics.GroupName(id.String()); ok {
 		v, err := s.replica.Read(ctx)
 		if err != nil {
 			return nil, err

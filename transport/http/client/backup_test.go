@@ -72,3 +72,19 @@ func TestTruncatedBackupDownloadFails(t *testing.T) {
 		}
 	})
 }
+
+func TestStaleBackupCallsOnStale(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, file := testBackup(t)
+		node := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Floe-Node", "n2")
+			w.Write(file)
+		})
+		var got client.Copy
+		c := clientFor(t, client.Config{Addresses: []string{node}, Stale: true, OnStale: func(from client.Copy) { got = from }})
+		defer c.Close()
+		if _, _, err := c.Backup(t.Context(), io.Discard); err != nil || got.Node != "n2" {
+			t.Errorf("got %v, and OnStale got %+v", err, got)
+		}
+	})
+}

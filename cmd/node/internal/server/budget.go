@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -116,7 +115,7 @@ func (n *Node) queues() *api.Queues {
 			Node: n.cluster.ID(), Kind: b.Kind, Topic: b.Topic, Receiver: b.Name, Name: b.Client, Address: b.Address,
 			Events: b.Events, Bytes: b.Bytes, SpooledBytes: b.SpooledBytes, OldestSeconds: b.Age.Seconds(),
 		}
-		name, prefixed := strings.CutPrefix(b.Name, topics.GroupCategory+"/")
+		name, prefixed := topics.GroupName(b.Name)
 		if prefixed && b.Kind == "subscriber" && n.cluster.View().Graph.HasGroup(b.Topic, name) {
 			out.Backlogs[i].Kind = "group"
 			out.Backlogs[i].Receiver = name

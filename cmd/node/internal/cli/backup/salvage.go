@@ -168,8 +168,9 @@ func salvageBacklog(ctx context.Context, s *command.Session, dir string, number 
 	if b.To.Link {
 		kind = "link"
 	}
-	receiver := fmt.Sprintf("%s %q of topic %q", kind, proto.Identity(b.To.Identity).String(), b.Topic)
-	if !b.To.Link && b.To.Identity.Category == topics.GroupCategory {
+	identity := proto.Identity(b.To.Identity).String()
+	receiver := fmt.Sprintf("%s %q of topic %q", kind, identity, b.Topic)
+	if _, ok := topics.GroupName(identity); ok && !b.To.Link {
 		receiver = fmt.Sprintf("queue group %q of topic %q", b.To.Identity.Name, b.Topic)
 	}
 	s.Linef("  %s has %s for %s", recording.file.Name(), api.Plural(recording.events, "event"), receiver)

@@ -127,7 +127,7 @@ func failedLabel(f api.FailedFile) string {
 	if f.Group != "" {
 		return fmt.Sprintf("group %q of topic %q on node %s", f.Group, *f.Topic, f.Node)
 	}
-	if strings.HasPrefix(f.Receiver, topics.GroupCategory+"/") { // a removed group, or an Ice subscriber
+	if _, ok := topics.GroupName(f.Receiver); ok { // a removed group, or an Ice subscriber
 		return fmt.Sprintf("%q of topic %q on node %s", f.Receiver, *f.Topic, f.Node)
 	}
 	return fmt.Sprintf("receiver %q of topic %q on node %s", f.Receiver, *f.Topic, f.Node)
