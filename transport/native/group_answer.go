@@ -130,9 +130,6 @@ func endingOf(v verdict, detail []byte) ending {
 // nakDelay reads the forms that JetStream accepts: {"delay": NANOSECONDS}, or a duration such as 3s. It returns 0 for
 // anything else.
 func nakDelay(detail []byte) time.Duration {
-	if len(detail) == 0 {
-		return 0
-	}
 	var options struct{ Delay float64 }
 	if json.Unmarshal(detail, &options) == nil {
 		return time.Duration(min(max(options.Delay, 0), float64(maxNakDelay)))
@@ -163,9 +160,6 @@ type attempts struct {
 func (all *attempts) add(a *attempt) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if all.byToken == nil {
-		all.byToken = map[token]*attempt{}
-	}
 	all.byToken[a.token] = a
 }
 

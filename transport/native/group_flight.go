@@ -144,9 +144,7 @@ func (f *flight) finish(a *attempt, now int64) bool {
 	if i < 0 {
 		return false
 	}
-	copy(f.attempts[1:], f.attempts[:i]) // this takes constant time for the oldest
-	f.attempts[0] = nil
-	f.attempts = f.attempts[1:]
+	takeAt(&f.attempts, i)
 	f.release(a)
 	a.load.noteEnd(a.number, false)
 	f.unanswered, f.owedSince = len(f.attempts) > 0, now

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 )
@@ -51,9 +52,6 @@ func (all *workerNodes) loadOf(via *outlet) *workload {
 	if via != nil {
 		node = via.node
 	}
-	if all.loads == nil {
-		all.loads = map[string]*workload{}
-	}
 	if all.loads[node] == nil {
 		all.loads[node] = new(workload)
 	}
@@ -62,9 +60,7 @@ func (all *workerNodes) loadOf(via *outlet) *workload {
 
 // freePlaces returns how many more new events and repeats the listed nodes may get. Each kind has its own places.
 func (all *workerNodes) freePlaces(prefetch int) (forNew, forRepeats int) {
-	if prefetch == 0 {
-		return groupWindow, groupWindow
-	}
+	prefetch = cmp.Or(prefetch, groupWindow) // without one, only the window limits them
 	for _, at := range all.list {
 		forNew += prefetch*int(at.members) - int(at.load.newEvents.Load())
 		forRepeats += prefetch*int(at.members) - int(at.load.repeats.Load())
@@ -72,15 +68,11 @@ func (all *workerNodes) freePlaces(prefetch int) (forNew, forRepeats int) {
 	return forNew, forRepeats
 }
 
-// best returns the first node with the best rank. The list must not be empty.
+// best returns the first node with the lowest rank. The list must not be empty.
 func (all *workerNodes) best(isRepeat bool, now int64) workerNode {
-	best := all.list[0]
-	for _, at := range all.list[1:] {
-		if at.load.rank(isRepeat, at.members, now).betterThan(best.load.rank(isRepeat, best.members, now)) {
-			best = at
-		}
-	}
-	return best
+	return slices.MinFunc(all.list, func(a, b workerNode) int {
+		return a.load.rank(isRepeat, a.members, now).compare(b.load.rank(isRepeat, b.members, now))
+	})
 }
 
 // pathTo reports whether the workers behind an outlet can answer, and whether either direction is stalled. Answers need a

@@ -303,7 +303,7 @@ func (r *repeats) next(now int64) *repeat {
 	if list == nil || r.sent >= groupWindow/2 || r.sentBytes >= groupWindowBytes/2 {
 		return nil
 	}
-	p := takeFirst(list)
+	p := takeAt(list, 0)
 	r.sent++
 	r.sentBytes += p.size
 	p.lastBalance = r.balance
@@ -335,11 +335,13 @@ func (r *repeats) dueList(now int64) *[]*repeat {
 	return nil
 }
 
-func takeFirst(list *[]*repeat) *repeat {
-	p := (*list)[0]
-	(*list)[0] = nil
+// takeAt removes and returns an element. Unlike slices.Delete, it takes constant time for the first.
+func takeAt[E any](list *[]E, i int) E {
+	taken := (*list)[i]
+	copy((*list)[1:], (*list)[:i])
+	clear((*list)[:1])
 	*list = (*list)[1:]
-	return p
+	return taken
 }
 
 // abandon forgets a repeat that next has returned.
@@ -351,7 +353,7 @@ func (r *repeats) abandon(p *repeat) {
 // nextToSetAside returns the events to set aside with one write. The caller must then pass each to remove or notStored.
 func (r *repeats) nextToSetAside() (batch []*repeat) {
 	for bytes := 0; len(r.toSetAside) > 0 && len(batch) < groupWindow && bytes < maxWriteBytes; {
-		p := takeFirst(&r.toSetAside)
+		p := takeAt(&r.toSetAside, 0)
 		batch = append(batch, p)
 		bytes += p.size
 	}

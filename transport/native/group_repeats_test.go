@@ -400,7 +400,7 @@ func TestRankOfAWorker(t *testing.T) {
 		"it gets one repeat at a time":     {isRepeat: true, better: state{busy: 100, failures: 4}, worse: state{busy: 1, failures: 1, hung: true, since: time.Hour}},
 		"a new event may go to a hung one": {better: state{failures: 1, hung: true}, worse: state{busy: 1}},
 	} {
-		if better, worse := rank(test.better, test.isRepeat), rank(test.worse, test.isRepeat); !better.betterThan(worse) || worse.betterThan(better) {
+		if better, worse := rank(test.better, test.isRepeat), rank(test.worse, test.isRepeat); better.compare(worse) >= 0 {
 			t.Errorf("%s: the ranks are %+v and %+v", name, better, worse)
 		}
 	}

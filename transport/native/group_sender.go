@@ -43,7 +43,7 @@ type groupSender struct {
 
 // GroupSender returns the sender for a durable queue group of a topic. The cluster must be at [fsm.Version10] or later.
 func (n *Native) GroupSender(r *delivery.Receiver, topic, group string) delivery.Sender {
-	s := &groupSender{native: n, receiver: r, topic: topic, group: group}
+	s := &groupSender{native: n, receiver: r, topic: topic, group: group, nodes: workerNodes{loads: map[string]*workload{}}}
 	s.router = router{native: n, burst: new(delivery.Burst)}
 	s.router.envelope = envelope{subject.Append(nil, topic), []byte(group), hopsEvent}
 	s.flight.sender = s

@@ -12,9 +12,6 @@ type waitingSenders struct {
 func (w *waitingSenders) add(s *groupSender) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.byGroup == nil {
-		w.byGroup = map[string]map[*groupSender]struct{}{}
-	}
 	if w.byGroup[s.group] == nil {
 		w.byGroup[s.group] = map[*groupSender]struct{}{}
 	}

@@ -2,6 +2,7 @@ package native
 
 import (
 	"bytes"
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -86,20 +87,13 @@ func (j *jobs) release(ended job) {
 
 // find returns the index of a job, or -1. j.mu must be held.
 func (j *jobs) find(t token) int {
-	for i := range j.list {
-		if j.list[i].token == t {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(j.list, func(held job) bool { return held.token == t })
 }
 
-// remove takes constant time for the oldest job. j.mu must be held.
+// remove needs j.mu.
 func (j *jobs) remove(i int) {
 	j.release(j.list[i])
-	copy(j.list[1:], j.list[:i])
-	j.list[0] = job{}
-	j.list = j.list[1:]
+	takeAt(&j.list, i)
 }
 
 // cancel removes a job that the client has not received.
@@ -225,14 +219,9 @@ func (c *Client) EndAnswers() {
 }
 
 // worker returns the subscription that a route leads to.
-func (s *subscription) worker() *subscription {
-	if s.parent != nil {
-		return s.parent
-	}
-	return s
-}
+func (s *subscription) worker() *subscription { return cmp.Or(s.parent, s) }
 
-// leastBusy returns the route to the local member of a group that has the best rank, or nil. It chooses among equals at
+// leastBusy returns the route to the local member of a group that has the lowest rank, or nil. It chooses among equals at
 // random, and leaves out those that have refused.
 func leastBusy(matches []*subscription, group []byte, refused []*subscription, isRepeat bool, now int64) (best *subscription) {
 	var least rank
@@ -244,7 +233,7 @@ func leastBusy(matches []*subscription, group []byte, refused []*subscription, i
 		entry.members.mu.RLock()
 		for _, s := range entry.members.list {
 			own := s.worker().work.rank(isRepeat, 1, now)
-			if best != nil && least.betterThan(own) || slices.Contains(refused, s) {
+			if best != nil && own.compare(least) > 0 || slices.Contains(refused, s) {
 				continue
 			}
 			if best == nil || own != least {
@@ -317,11 +306,9 @@ func (n *Native) mayMissEvents() bool {
 	g := n.config.Group.View().Graph
 	for c := range n.clients {
 		for _, s := range c.subs {
-			if s.awaitsReplies() {
-				continue
-			}
 			topic, literal := subject.TopicName([]byte(s.Pattern))
-			if !literal || !g.HasGroup(topic, s.group) {
+			isWorker := literal && g.HasGroup(topic, s.group)
+			if !isWorker && !s.awaitsReplies() {
 				return true
 			}
 		}

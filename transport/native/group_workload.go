@@ -48,7 +48,7 @@ func (w *workload) noteFailure(now int64) {
 
 func (w *workload) noteAck() { w.failures.Store(0) }
 
-// rank orders the workers or nodes that could get an event. Earlier fields weigh more.
+// rank orders the workers or nodes that could get an event. The lowest gets it, and earlier fields weigh more.
 type rank struct {
 	class    int64   // below broken, the number of failures in a row
 	load     float64 // events for each member
@@ -62,8 +62,8 @@ const (
 	hung    = broken + 1
 )
 
-func (a rank) betterThan(b rank) bool {
-	return cmp.Or(cmp.Compare(a.class, b.class), cmp.Compare(a.load, b.load), cmp.Compare(a.failures, b.failures)) < 0
+func (a rank) compare(b rank) int {
+	return cmp.Or(cmp.Compare(a.class, b.class), cmp.Compare(a.load, b.load), cmp.Compare(a.failures, b.failures))
 }
 
 func (w *workload) rank(isRepeat bool, members, now int64) rank {

@@ -161,6 +161,8 @@ func New(config Config) *Native {
 		local: map[*Subscriber]struct{}{}, outlets: map[*outlet]struct{}{}, inlets: map[string]*inlet{},
 		clients: map[*Client]struct{}{}, groups: map[pattern]*subscription{}, losses: map[string]loss{},
 		changed: make(chan struct{}), resumed: make(chan struct{}), signer: newSigner(), origin: originOf(config.Node),
+		attempts:       attempts{byToken: map[token]*attempt{}},
+		waitingSenders: waitingSenders{byGroup: map[string]map[*groupSender]struct{}{}},
 	}
 	if n.log == nil {
 		n.log = hclog.NewNullLogger()
