@@ -47,9 +47,9 @@ func judge(dir string, out io.Writer) error {
 	if err := p.Write(dir); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "\n%s\nchecked in %.1f s with %d MiB of memory; report in %s\n", p.Text(),
+	fmt.Fprintf(out, "%s\nchecked in %.1f s with %d MiB of memory; report in %s\n", p.Details(),
 		time.Since(begun).Seconds(), peakMemory()>>20, shorten(filepath.Join(dir, "report.html")))
-	fmt.Fprintf(out, "%s\n%s\n", p.Headline, p.LastLine())
+	fmt.Fprintf(out, "%s%s\n", p.Summary(), p.LastLine())
 	switch p.Result {
 	case check.Broken:
 		return brokenError{p.Problems()}

@@ -113,7 +113,7 @@ func wantInOrder(t *testing.T, text string, parts ...string) {
 	}
 }
 
-func TestJudgeOpensWithVerdictAndLosses(t *testing.T) {
+func TestJudgeSummarizesVerdictAndLosses(t *testing.T) {
 	const passed, failed = "Passed: all ", "Failed: "
 	for name, c := range map[string]struct {
 		topics     map[string]uint64
@@ -137,7 +137,13 @@ func TestJudgeOpensWithVerdictAndLosses(t *testing.T) {
 			if c.broken != "" {
 				wantInOrder(t, text, "BROKEN      "+c.broken.Guarantee().Name)
 			}
-			wantInOrder(t, text, append(c.summary, "Consistency and durability", "p50", "Faults not tried", "pause")...)
+			wantInOrder(t, text, append([]string{"Consistency and durability", "p50", "report.html"}, c.summary...)...)
+			wantInOrder(t, text, "Tested      topics", "events\n", "Not tested", "routes, MEIDs, members\n")
+			lines := strings.Split(strings.TrimSpace(text), "\n")
+			wantInOrder(t, lines[len(lines)-2], "of 1 delivery lost")
+			if strings.Contains(text, "putback") {
+				t.Errorf("the terminal lists a fault that was not tried:\n%s", text)
+			}
 			wantInOrder(t, page, append(c.summary, "Timeline", "kill n1", "Availability", "needs --workload nats",
 				"Faults not tried", "pause", "create topic")...)
 			if last := fmt.Sprintf("\n3 operations, 3 acknowledged, %d lost\n", c.lost); !strings.HasSuffix(text, last) {
@@ -157,7 +163,7 @@ func TestJudgeFailsUnmetExpectationAndKeepsItsTextInert(t *testing.T) {
 	if !errors.Is(err, errBroken) || strings.Contains(text, "\x1b") || strings.Contains(page, "<script>") {
 		t.Errorf("error %v, want errBroken and no markup or escape sequence in:\n%s\n%s", err, text, page)
 	}
-	wantInOrder(t, text, "Failed: 1 expectation was not met", "met         line 3", "NOT MET     line 7")
+	wantInOrder(t, text, "met         line 3", "NOT MET     line 7", "Failed: 1 expectation was not met")
 	wantInOrder(t, page, "Expectations", "after 0.4 s", "not met", "&lt;script&gt;", "Timeline")
 }
 
@@ -292,7 +298,9 @@ func TestRunPassesOnlyWithWhatWasObserved(t *testing.T) {
 			if tested := strings.Contains(text, check.Durability.Guarantee().Name); !errors.Is(err, c.err) || tested != c.tested {
 				t.Errorf("error = %v, durability tested = %t; want %v and %t", err, tested, c.err, c.tested)
 			}
-			wantInOrder(t, text, c.text...)
+			for _, part := range c.text { // the terminal has the summary last
+				wantInOrder(t, text, part)
+			}
 			wantInOrder(t, page, c.text...)
 		})
 	}
@@ -305,6 +313,7 @@ func TestJudgeDecidesLimitOnLostEvents(t *testing.T) {
 		dir := writeRun(t, allTopics, c.deliveries)
 		editRun(t, dir, func(f *runInfo) { f.Expectations = []check.Expectation{{Line: 2, MaxLost: &c.limit}} })
 		text, _, _ := judged(t, dir)
-		wantInOrder(t, text, want, fmt.Sprintf("%d of 1 deliveries were lost", 1-c.deliveries))
+		wantInOrder(t, text, want)
+		wantInOrder(t, text, fmt.Sprintf("%d of 1 deliveries were lost", 1-c.deliveries))
 	}
 }

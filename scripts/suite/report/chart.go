@@ -14,15 +14,31 @@ import (
 
 // Dimensions of the chart.
 const (
-	labelWidth, plotWidth = 100, 950
 	rowHeight, plotHeight = 17, 70
 	// letterWidth is the approximate width of a letter, to decide whether a label fits.
 	letterWidth = 6.5
 )
 
-// Colors of the chart.
+// Layout holds the dimensions of the chart that depend on the screen.
+type Layout struct {
+	class                 string
+	labelWidth, plotWidth float64
+	// legendStart is the left edge of a legend. If it is 0, the legend goes below its heading.
+	legendStart float64
+	// ticks is the largest number of intervals on the time axis.
+	ticks int
+}
+
+// The page contains the chart in both layouts, and shows the one that fits.
+var (
+	Desktop = Layout{class: "desktop", labelWidth: 100, plotWidth: 950, legendStart: 416, ticks: 14}
+	Phone   = Layout{class: "phone", labelWidth: 70, plotWidth: 270, ticks: 6}
+)
+
+// Colors of the chart. They suit a light and a dark page.
 const (
-	ink, grey, pale          = "#1f2328", "#8c959f", "#d8dee4"
+	ink, black               = "currentColor", "#1f2328"
+	grey, pale               = "#8c959f", "#8c959f66"
 	blue, lightBlue          = "#0969da", "#b6d7f7"
 	green, red, amber, cream = "#2da44e", "#b3261e", "#e8a33d", "#f7e2b5"
 )
@@ -32,14 +48,15 @@ var stateColors = map[string]string{leading: blue, following: lightBlue, leaderl
 // chart draws panels from top to bottom, on one time axis.
 type chart struct {
 	strings.Builder
+	Layout
 	seconds []Second
 	// y is the top edge of the next row.
 	y float64
 }
 
 // SVG draws the faults, the state of each node, availability, latency and throughput over time.
-func (t Timeline) SVG(faults []check.Fault, overloads []check.Span) string {
-	c := &chart{seconds: t.Seconds}
+func (t Timeline) SVG(layout Layout, faults []check.Fault, overloads []check.Span) string {
+	c := &chart{Layout: layout, seconds: t.Seconds}
 	c.faults(faults, overloads)
 	c.nodes(t.Nodes)
 	if slices.ContainsFunc(t.Seconds, func(s Second) bool { return s.Acknowledged+s.Failed+s.Unknown > 0 }) {
@@ -53,13 +70,14 @@ func (t Timeline) SVG(faults []check.Fault, overloads []check.Span) string {
 	body, bottom := c.String(), c.y
 	c.Reset()
 	c.axis()
-	return fmt.Sprintf(`<svg viewBox="0 0 %d %.0f" xmlns="http://www.w3.org/2000/svg" font-size="11" role="img" `+
-		`aria-label="Timeline of the run">%s%s</svg>`, labelWidth+plotWidth+20, bottom+22, c.String(), body)
+	return fmt.Sprintf(`<svg class="%s" viewBox="0 0 %.0f %.0f" xmlns="http://www.w3.org/2000/svg" font-size="11" role="img" `+
+		`fill="currentColor" aria-label="Timeline of the run">%s%s</svg>`,
+		c.class, c.labelWidth+c.plotWidth+20, bottom+22, c.String(), body)
 }
 
 // x returns the horizontal position of a time in nanoseconds.
 func (c *chart) x(ns int64) float64 {
-	return labelWidth + plotWidth*min(1, time.Duration(ns).Seconds()/float64(max(1, len(c.seconds))))
+	return c.labelWidth + c.plotWidth*min(1, time.Duration(ns).Seconds()/float64(max(1, len(c.seconds))))
 }
 
 func secondSpan(i int) check.Span {
@@ -87,20 +105,27 @@ func (c *chart) line(x1, y1, x2, y2 float64) {
 func (c *chart) heading(title string, legend ...string) {
 	c.y += rowHeight + 14
 	fmt.Fprintf(c, `<text x="0" y="%.1f" font-weight="bold" font-size="12">%s</text>`, c.y-6, html.EscapeString(title))
-	x := float64(labelWidth + plotWidth/3)
+	x := c.legendStart
 	for entry := range slices.Chunk(legend, 2) {
+		width := 14 + letterWidth*float64(len(entry[1]))
+		if x == 0 || x+width > c.labelWidth+c.plotWidth {
+			x = c.legendStart
+			c.y += rowHeight
+		}
 		c.rect(x, c.y-15, 10, 10, entry[0], "")
 		c.text(x+14, c.y-6, "start", ink, entry[1])
-		x += 30 + letterWidth*float64(len(entry[1]))
+		x += width + 16
 	}
 }
 
 // endRow labels the current row and moves to the next.
 func (c *chart) endRow(label string) {
-	if letters := []rune(label); len(letters) > 14 {
-		label = "…" + string(letters[len(letters)-13:])
+	letters := []rune(label)
+	room := int(c.labelWidth / 7)
+	if len(letters) > room {
+		label = "…" + string(letters[len(letters)-room+1:])
 	}
-	c.text(labelWidth-8, c.y+rowHeight-5, "end", ink, label)
+	c.text(c.labelWidth-8, c.y+rowHeight-5, "end", ink, label)
 	c.y += rowHeight
 }
 
@@ -110,7 +135,7 @@ func (c *chart) period(s check.Span, color, label, tooltip string) {
 	c.rect(c.x(s.Start), c.y+1, width, rowHeight-2, color, fmt.Sprintf("%s, %.1f to %.1f s",
 		tooltip, time.Duration(s.Start).Seconds(), time.Duration(s.End).Seconds()))
 	if label != "" && width > letterWidth*float64(len(label)) {
-		c.text(c.x(s.Start)+2, c.y+rowHeight-5, "start", ink, label)
+		c.text(c.x(s.Start)+2, c.y+rowHeight-5, "start", black, label)
 	}
 }
 
@@ -219,15 +244,15 @@ func (c *chart) bars(stack ...series) {
 		for _, part := range stack {
 			if height := plotHeight * float64(part.value(s)) / float64(peak); height > 0 {
 				top -= height
-				c.rect(c.x(secondSpan(i).Start), top, .85*plotWidth/float64(len(c.seconds)), height, part.color, "")
+				c.rect(c.x(secondSpan(i).Start), top, .85*c.plotWidth/float64(len(c.seconds)), height, part.color, "")
 			}
 		}
 	}
 }
 
 func (c *chart) scale(y float64, label string) {
-	c.line(labelWidth, y, labelWidth+plotWidth, y)
-	c.text(labelWidth-8, y+4, "end", grey, label)
+	c.line(c.labelWidth, y, c.labelWidth+c.plotWidth, y)
+	c.text(c.labelWidth-8, y+4, "end", grey, label)
 }
 
 // latency draws p50 and p99 for each second, on a logarithmic scale from 1 ms to 10 s.
@@ -260,7 +285,7 @@ func (c *chart) latency() {
 func (c *chart) axis() {
 	step := 1
 	for _, next := range []int{2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600} {
-		if len(c.seconds) > 14*step {
+		if len(c.seconds) > c.ticks*step {
 			step = next
 		}
 	}

@@ -30,10 +30,11 @@ var page = template.Must(template.New("page").Funcs(template.FuncMap{
 
 // HTML renders report.html. The page is self-contained, except for links to the visualizations of failing histories.
 func (p *Page) HTML() (string, error) {
+	charts := p.Timeline.SVG(Desktop, p.Faults, p.Machine.Periods) + p.Timeline.SVG(Phone, p.Faults, p.Machine.Periods)
 	var b strings.Builder
 	err := page.Execute(&b, struct {
 		*Page
 		Chart template.HTML
-	}{p, template.HTML(p.Timeline.SVG(p.Faults, p.Machine.Periods))}) // SVG escapes all text
+	}{p, template.HTML(charts)}) // SVG escapes all text
 	return b.String(), err
 }

@@ -112,17 +112,10 @@ type Fact struct {
 	Alert bool
 }
 
-// Facts returns the summary that follows the headline.
+// Facts returns the summary that follows the headline. The lost deliveries come last, next to [Page.LastLine], which
+// usually counts only changes.
 func (p *Page) Facts() []Fact {
-	var facts []Fact
-	if p.HasChanges {
-		facts = append(facts, Fact{"Changes", fmt.Sprintf("%s acknowledged, %s of them lost; %s more failed, were "+
-			"refused or had an unknown outcome", number(p.Acknowledged), number(p.Lost),
-			number(p.Operations-p.Acknowledged)), p.Lost > 0})
-	}
-	if len(p.Losses) > 0 {
-		facts = append(facts, p.eventsFact())
-	}
+	facts := p.partFacts()
 	observed := 0
 	for _, f := range p.Faults {
 		if f.WasSeen() {
@@ -141,7 +134,16 @@ func (p *Page) Facts() []Fact {
 			counts = append(counts, fmt.Sprintf("%d %s", n, r))
 		}
 	}
-	return append(facts, Fact{"Guarantees", strings.Join(counts, ", "), len(p.Problems()) > 0}, p.machineFact())
+	facts = append(facts, Fact{"Guarantees", strings.Join(counts, ", "), len(p.Problems()) > 0}, p.machineFact())
+	if p.HasChanges {
+		facts = append(facts, Fact{"Changes", fmt.Sprintf("%s acknowledged, %s of them lost; %s more failed, were "+
+			"refused or had an unknown outcome", number(p.Acknowledged), number(p.Lost),
+			number(p.Operations-p.Acknowledged)), p.Lost > 0})
+	}
+	if len(p.Losses) > 0 {
+		facts = append(facts, p.eventsFact())
+	}
+	return facts
 }
 
 func (p *Page) eventsFact() Fact {

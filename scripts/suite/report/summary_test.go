@@ -1,6 +1,7 @@
 package report
 
 import (
+	"slices"
 	"testing"
 
 	"floe/scripts/suite/check"
@@ -17,6 +18,22 @@ func TestLastLineCountsEventsUnlessTheRunHasChanges(t *testing.T) {
 		p.AddEventVerdicts(check.Verdict{Losses: []check.Loss{{Lost: 3, Limit: new(5)}, {Lost: 7, Limit: new(5)}, {Lost: 9}}})
 		if got := p.LastLine(); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestPartIsTestedOnlyWithEvidence(t *testing.T) {
+	p := Page{
+		Outcomes: []Outcome{{Func: "own", OK: 1}, {Func: "load", Fail: 1}},
+		Verdicts: []check.Verdict{{Check: check.EventsLinkCost, Result: check.Broken}, {Check: check.NATSOnce, Result: check.NotTested}},
+	}
+	for symptom, want := range map[check.Symptom][]Fact{
+		check.Seen:   {{Label: "Tested", Text: "links, MEIDs, members"}, {Label: "Not tested", Text: "topics, routes, events"}},
+		check.Absent: {{Label: "Tested", Text: "links, MEIDs"}, {Label: "Not tested", Text: "topics, routes, members, events"}},
+	} {
+		p.Faults = []check.Fault{{Kind: "churn", Sighting: check.Sighting{Symptom: symptom}}}
+		if got := p.partFacts(); !slices.Equal(got, want) {
+			t.Errorf("churn is %s: got %v, want %v", symptom, got, want)
 		}
 	}
 }

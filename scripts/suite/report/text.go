@@ -8,13 +8,19 @@ import (
 	"floe/scripts/suite/check"
 )
 
-// Text formats the report for a terminal. The guarantees that were not tested are only counted.
-func (p *Page) Text() string {
+// Summary formats the headline and the facts for a terminal.
+func (p *Page) Summary() string {
 	var t terminal
 	t.line("%s", p.Headline)
 	for _, f := range p.Facts() {
 		t.line("  %-10s  %s", f.Label, f.Text)
 	}
+	return t.String()
+}
+
+// Details formats the results behind the summary for a terminal. It omits untested guarantees and untried faults.
+func (p *Page) Details() string {
+	var t terminal
 	t.list("Steps that could not run or had no effect", p.Flaws)
 	t.list("Faults that are unconfirmed", p.Unconfirmed())
 	for i, l := range p.ShownLosses() {
@@ -40,10 +46,6 @@ func (p *Page) Text() string {
 		}
 	}
 	t.list(p.UncheckedHeading(), p.Unchecked)
-	for i, o := range p.NotTriedByReason() {
-		t.heading(i, "Faults not tried")
-		t.line("  %s: %s", o.Reason, o.What)
-	}
 	return t.String()
 }
 

@@ -31,7 +31,7 @@ func TestTimelineCountsOutcomesPerSecondAndRendersValidSVG(t *testing.T) {
 	if len(line.Seconds) != 3 || line.Seconds[0] != want[0] || line.Seconds[1] != want[1] || line.Seconds[2] != want[2] || len(line.Leaders) != 1 {
 		t.Errorf("timeline = %+v, want seconds %+v and one leader", line, want)
 	}
-	picture := line.SVG([]check.Fault{{Kind: "kill", Nodes: []string{"n1"}, Start: second, End: 2 * second}}, nil)
+	picture := line.SVG(report.Phone, []check.Fault{{Kind: "kill", Nodes: []string{"n1"}, Start: second, End: 2 * second}}, nil)
 	for _, part := range []string{"kill n1, 1.0 to 2.0 s", "&lt;n1&gt;: leader, 0.0 to 1.0 s",
 		"&lt;n1&gt;: knows no leader, 1.0 to 1.5 s", "no change was acknowledged, 1.0 to 2.0 s", "p99"} {
 		if !strings.Contains(picture, part) {
