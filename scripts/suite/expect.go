@@ -88,6 +88,10 @@ func (t trial) evaluate(ctx context.Context) check.Expectation {
 	switch t.Condition, negated = t.Condition.Positive(); {
 	case len(t.nodes) == 0:
 		result.Observed = "it names no permanent member"
+	case t.Condition == scenario.Messages && t.meids == nil:
+		result.Met = true
+		result.Vacuous = true
+		result.Observed = "it needs the workload meids"
 	case negated:
 		t.Throughout = false // one sighting at any time refutes it
 		result.Met, result.Observed = t.never(ctx)
@@ -126,6 +130,11 @@ func (t trial) needed() int {
 // concernsAll reports whether the condition applies to every node if the line names none.
 func (t trial) concernsAll() bool {
 	return t.Condition == scenario.Ready || t.Condition == scenario.Links
+}
+
+// concernsDelivery reports whether the condition is met by traffic that arrives, which needs no quorum.
+func (t trial) concernsDelivery() bool {
+	return t.Condition == scenario.Events || t.Condition == scenario.Messages || t.Condition == scenario.Links
 }
 
 // never reports whether the condition holds at no node until ctx is done.
@@ -206,7 +215,7 @@ func (t trial) await(ctx context.Context, n workload.Node) error {
 	}
 	c := n.Client(client.Config{Timeout: t.maxGap, Stale: true})
 	defer c.Close()
-	once := t.Throughout && t.Condition != scenario.Events && t.Condition != scenario.Links
+	once := t.Throughout && !t.concernsDelivery()
 	reason := errors.New("no response")
 	for ; ctx.Err() == nil; time.Sleep(samplePace) {
 		err := t.test(ctx, c, n)
@@ -239,6 +248,12 @@ func (t trial) test(ctx context.Context, c *client.Client, n workload.Node) erro
 			return errors.New("no new event was delivered")
 		}
 		return nil
+	case scenario.Messages:
+		if t.apps.ProbeArrivedSince(n.Name, t.start) {
+			return nil
+		}
+		t.apps.SendProbe(ctx, n.Name)
+		return errors.New("no new message reached the owner of its MEID")
 	case scenario.Voters:
 		members, err := c.Members(ctx)
 		voters := len(slices.DeleteFunc(members, func(m api.Member) bool { return !m.Voter }))

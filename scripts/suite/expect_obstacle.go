@@ -25,12 +25,17 @@ func (t trial) obstacle(faults []check.Fault) string {
 	}
 	for _, period := range periods {
 		o := outageIn(period, faults)
-		var reasons []string
+		var ofRunning, ofStopped []string
 		for _, n := range t.nodes {
-			if reason := t.obstacleAt(n, o); reason != "" {
-				reasons = append(reasons, reason)
+			reason := t.obstacleAt(n, o)
+			if o.down[n.Name] {
+				ofStopped = append(ofStopped, n.Name+" is down")
+			} else if reason != "" {
+				ofRunning = append(ofRunning, reason)
 			}
 		}
+		// That one node is down does not explain why the others fail, so their reasons come first.
+		reasons := slices.Concat(ofRunning, ofStopped)
 		if len(t.nodes)-len(reasons) < t.needed() {
 			return reasons[0]
 		}
@@ -38,7 +43,7 @@ func (t trial) obstacle(faults []check.Fault) string {
 	return ""
 }
 
-// obstacleAt returns why the condition cannot hold at a node during an outage, or "".
+// obstacleAt returns why the condition cannot hold at a running node during an outage, or "".
 func (t trial) obstacleAt(n workload.Node, o outage) string {
 	members, voters := t.runInfo.servingNodes(), t.runInfo.votingNodes()
 	if t.isFar(n) {
@@ -52,10 +57,8 @@ func (t trial) obstacleAt(n workload.Node, o outage) string {
 	fewest := len(voters) - countNodes(voters, func(v string) bool { return o.mayBeOut[v] })
 	most := len(members) + spares - countNodes(members, func(m string) bool { return o.out[m] })
 	reached := countNodes(voters, func(v string) bool { return o.connects(n.Name, v) })
-	needsQuorum := !slices.Contains([]scenario.Condition{scenario.Events, scenario.Links, scenario.Voters}, t.Condition)
+	needsQuorum := !t.concernsDelivery() && t.Condition != scenario.Voters
 	switch {
-	case o.down[n.Name]:
-		return n.Name + " is down"
 	case t.Condition == scenario.Links && o.severed:
 		return "the clusters are cut off from each other"
 	case t.Condition == scenario.Voters && (t.Count < fewest || t.Count > most):

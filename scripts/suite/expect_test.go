@@ -24,7 +24,7 @@ import (
 // playOn plays a scenario on a real cluster, with a hook that runs a shell command for each fault.
 func playOn(t *testing.T, node *floetest.Node, gap time.Duration, hook, text string) runInfo {
 	t.Helper()
-	o, err := parseOptions([]string{"--addr", node.HTTP(), "--scenario", writeScenario(t, "workload events\n"+text),
+	o, err := parseOptions([]string{"--addr", node.HTTP(), "--scenario", writeScenario(t, text), "--workload", "events,meids",
 		"--report", t.TempDir(), "--hook", `f() { case $1 in list) echo kill pause power partition oneway leave wipe ` +
 			`clock diskfull diskslow;; address) ;; *) ` + hook + `;; esac; }; f`})
 	if err != nil {
@@ -91,6 +91,7 @@ func TestHookThatDoesNothingShowsNoSymptomAndAHealthyCluster(t *testing.T) {
 		"3 voters within 30s": true, "changes for 2s": true, "events for 2s": true, "ready for 2s": true,
 		"leader for 2s": true, "3 voters for 2s": true,
 		"no changes for 30s": false, "no events for 30s": false, "no leader for 30s": false, "not ready for 30s": false,
+		"messages at all within 30s": true, "messages for 2s": true, "no messages for 30s": false,
 		"2 voters within 1s": false, "2 voters for 30s": false, "new leader within 1s": false, "new leader for 30s": false,
 	}
 	info := playOn(t, c.Nodes[0], floetest.Patience, ":", "0s kill n1 for 1s\n0s partition n2 for 1s\n0s clock n3 +1h for 1s\n"+
@@ -118,6 +119,7 @@ func TestExpectationsFailOnceTheQuorumIsGone(t *testing.T) {
 		"events at n2 for 30s": false, "3 voters at all for 30s": false}
 	after := map[string]bool{"ready at n1 within 1s": false, "changes within 1s": false, "leader within 1s": false,
 		"events at n2 within 1s": false, "events at all within 1s": false, "events within 30s": true,
+		"messages at n1 within 30s": true, "messages at n2 within 1s": false, "no messages at victims for 1s": true,
 		"no changes for 1s": true, "no leader for 1s": true, "not ready for 1s": true, "no events at victims for 1s": true}
 	hook := fmt.Sprintf(`[ $1 != kill ] || kill -9 %d %d`, c.Nodes[1].PID(), c.Nodes[2].PID())
 	info := playOn(t, c.Nodes[0], maxGap, hook, expectLines("0s", before)+"0.5s kill n2 n3 for 1s\n"+expectLines("0.6s", after))
@@ -148,6 +150,20 @@ func TestLinksAreNotMetWithoutDeliveries(t *testing.T) {
 		e := scenario.Expectation{Condition: scenario.Links, Throughout: throughout}
 		if result := (trial{run: r, Expectation: e, nodes: nodes}).evaluate(ctx); result.Met {
 			t.Errorf("met: %s", result.Observed)
+		}
+	}
+}
+
+func TestMessagesAreNotTestedWithoutMEIDs(t *testing.T) {
+	log, err := history.Create(os.DevNull, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	for _, condition := range []scenario.Condition{scenario.Messages, scenario.NoMessages} {
+		x := trial{run: &run{log: log}, Expectation: scenario.Expectation{Condition: condition}, nodes: []workload.Node{{Name: "n1"}}}
+		if got := (check.Machine{}).Judge(x.evaluate(t.Context())); got != check.NotTested {
+			t.Errorf("%s is %s, want %s", condition, got, check.NotTested)
 		}
 	}
 }

@@ -23,7 +23,7 @@ const jepsenUsage = `usage: scripts/jepsen run [FLAGS]                   random 
        scripts/jepsen run --addr HOST:PORT,... [--hook COMMAND] [FLAGS]   on a cluster that you started
        scripts/jepsen check DIR                     check the history of an earlier run again
        scripts/jepsen planted NAME                  build floe with a bug and catch it; --list lists the bugs,
-                                                    all runs each in turn, today picks one by date
+                                                    all or NAME,NAME... runs each in turn, today picks one by date
        scripts/jepsen --help                        list the flags and the faults`
 
 func jepsenHelp() string {
@@ -249,8 +249,10 @@ func (o *options) checkRanges() error {
 func (o *options) setDefaults() {
 	switch {
 	case o.Workload != nil:
-	case o.file != nil || o.external():
-		o.Workload = basicWorkloads
+	case o.external():
+		o.Workload = externalWorkloads
+	case o.file != nil:
+		o.Workload = scenarioWorkloads
 	default:
 		o.Workload = allWorkloads
 	}

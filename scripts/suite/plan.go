@@ -133,7 +133,18 @@ func (o *options) checkExpectations() error {
 			return o.scenarioError(&scenario.LineError{Line: e.Line,
 				Err: errors.New("this expectation needs the workload federation")})
 		}
-		if positive, _ := e.Condition.Positive(); positive == scenario.Events && !o.Workload.has("events") {
+		positive, _ := e.Condition.Positive()
+		// A scenario still runs if the command line leaves the MEIDs out. The expectation is then not tested.
+		overridden := o.given["workload"] || o.external()
+		if positive == scenario.Messages && !o.Workload.has("meids") && !overridden {
+			return o.scenarioError(&scenario.LineError{Line: e.Line,
+				Err: errors.New("this expectation needs the workload meids")})
+		}
+		if positive == scenario.Messages && slices.ContainsFunc(e.Nodes, o.cluster().IsFar) {
+			return o.scenarioError(&scenario.LineError{Line: e.Line,
+				Err: errors.New("messages are sent only through the nodes of east")})
+		}
+		if positive == scenario.Events && !o.Workload.has("events") {
 			return o.scenarioError(&scenario.LineError{Line: e.Line,
 				Err: errors.New("this expectation needs the workload events")})
 		}

@@ -65,13 +65,15 @@ func TestCommandLineOverridesScenario(t *testing.T) {
 
 func TestBadScenarioIsAUsageErrorWithItsLine(t *testing.T) {
 	for text, want := range map[string]string{
-		"\nnodes 4\n1s kill n1":                      "mine.txt: line 2: nodes 4: want 3 or 5",
-		"workload fish\n1s kill n1":                  `line 1: invalid workload "fish": unknown workload "fish": want graph, routes,`,
-		"tls maybe\n1s kill n1":                      `line 1: invalid tls "maybe": want on or off`,
-		"1s expect new leader within 1s":             "line 1: new leader refers to the leader before the latest fault",
-		"node-flag --data=/\n1s kill n1":             "the suite sets --data itself",
-		"workload graph\n1s expect events within 1s": "line 2: this expectation needs the workload events",
-		"1s kill n4":                                 `line 1: unknown node "n4"`,
+		"\nnodes 4\n1s kill n1":                                         "mine.txt: line 2: nodes 4: want 3 or 5",
+		"workload fish\n1s kill n1":                                     `line 1: invalid workload "fish": unknown workload "fish": want graph, routes,`,
+		"tls maybe\n1s kill n1":                                         `line 1: invalid tls "maybe": want on or off`,
+		"1s expect new leader within 1s":                                "line 1: new leader refers to the leader before the latest fault",
+		"node-flag --data=/\n1s kill n1":                                "the suite sets --data itself",
+		"workload graph\n1s expect events within 1s":                    "line 2: this expectation needs the workload events",
+		"workload graph\n1s expect no messages for 1s":                  "line 2: this expectation needs the workload meids",
+		"workload meids,federation\n1s expect no messages at w1 for 1s": "line 2: messages are sent only through the nodes of east",
+		"1s kill n4": `line 1: unknown node "n4"`,
 	} {
 		err := dispatch(t.Context(), []string{"jepsen", "run", "--plan", "--scenario", writeScenario(t, text)})
 		if exitCode(err, false) != exitUsage || !strings.Contains(err.Error(), want) {
@@ -111,5 +113,23 @@ func TestReportInTheUsersDirectoryReplacesOnlyAnEarlierReport(t *testing.T) {
 	left, err := fs.Glob(os.DirFS(dir), "*")
 	if want := append(others, scenarioCopy); err != nil || !slices.Equal(left, want) {
 		t.Errorf("files = %q, %v; want %q", left, err, want)
+	}
+}
+
+func TestScenarioChangesRoutesByDefaultOnlyOnItsOwnCluster(t *testing.T) {
+	path := writeScenario(t, "1s expect messages within 2s")
+	for flags, want := range map[string]string{
+		"":                   "graph,routes,meids,events,nats",
+		"--addr 127.0.0.1:1": "graph,events,nats",
+		"--workload events":  "events",
+	} {
+		o, err := parseOptions(append(strings.Fields(flags), "--scenario", path))
+		if err != nil {
+			t.Fatalf("%q: %v", flags, err)
+		}
+		o.user.hook.Nodes = nodeNames(3)
+		if err := o.compile(); err != nil || o.Workload.String() != want {
+			t.Errorf("%q: workload %s, %v; want %s", flags, o.Workload, err, want)
+		}
 	}
 }

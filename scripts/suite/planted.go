@@ -32,6 +32,9 @@ func randomRun(w workloads, kind schedule.Kind, seed uint64) []string {
 		"--time", plantedTime.String(), "--seed", fmt.Sprint(seed)}
 }
 
+// readmeRun is the README's scenario, with the default workload.
+var readmeRun = []string{"--scenario", "leader-crash"}
+
 var bugs = []bug{
 	{"ack-before-commit", "the leader responds before a majority has the change",
 		randomRun(workloads{"graph"}, schedule.Kill, 1),
@@ -40,11 +43,14 @@ var bugs = []bug{
 		randomRun(workloads{"graph", "routes", "meids"}, schedule.Partition, 1),
 		[]check.ID{check.Linearizability, check.WithoutQuorum}},
 	{"half-table", "a partly loaded route table is visible",
-		randomRun(workloads{"routes"}, schedule.Kill, 1),
+		readmeRun,
 		[]check.ID{check.AtomicRouteTables, check.RMROneTable, check.StaleReads}},
 	{"cost-ignored", "links ignore costs",
-		randomRun(workloads{"events"}, schedule.Kill, 1),
+		readmeRun,
 		[]check.ID{check.EventsLinkCost}},
+	{"move-forgotten", "a restarted node forgets that an MEID has moved to another owner",
+		readmeRun,
+		[]check.ID{check.EqualReplicas, check.StaleReads, check.LogReplay, check.RMRNewestTable}},
 	{"id-reused", "a new topic gets the id of a destroyed one",
 		randomRun(workloads{"graph"}, schedule.Kill, 1),
 		[]check.ID{check.StableIdentities}},

@@ -20,8 +20,11 @@ var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "b
 // specialWorkloads lists the workloads that run only if they are named.
 var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures, paths}
 
-// basicWorkloads is the default for scenarios and for a user's cluster. They leave routes and members alone.
-var basicWorkloads = workloads{"graph", "events", "nats"}
+// scenarioWorkloads is the default for a scenario on a cluster that the suite starts.
+var scenarioWorkloads = workloads{"graph", "routes", "meids", "events", "nats"}
+
+// externalWorkloads is the default for a user's cluster. They leave routes and members alone.
+var externalWorkloads = workloads{"graph", "events", "nats"}
 
 // eventWorkloads lists the workloads that count their lost deliveries.
 var eventWorkloads = workloads{"events", "bursts", "backlogs", "nats", durable, federation, procedures, linkedProcedures}

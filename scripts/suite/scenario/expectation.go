@@ -33,22 +33,26 @@ type Condition string
 
 // The conditions; see docs/operate/failure-testing.md.
 const (
-	Changes   Condition = "changes"
-	NoChanges Condition = "no changes"
-	Events    Condition = "events"
-	Ready     Condition = "ready"
-	Leader    Condition = "leader"
-	NewLeader Condition = "new leader"
-	Voters    Condition = "voters"
-	NoEvents  Condition = "no events"
-	NoLeader  Condition = "no leader"
-	NotReady  Condition = "not ready"
-	Links     Condition = "links"
-	Lost      Condition = "events lost"
+	Changes    Condition = "changes"
+	NoChanges  Condition = "no changes"
+	Events     Condition = "events"
+	Messages   Condition = "messages"
+	Ready      Condition = "ready"
+	Leader     Condition = "leader"
+	NewLeader  Condition = "new leader"
+	Voters     Condition = "voters"
+	NoEvents   Condition = "no events"
+	NoMessages Condition = "no messages"
+	NoLeader   Condition = "no leader"
+	NotReady   Condition = "not ready"
+	Links      Condition = "links"
+	Lost       Condition = "events lost"
 )
 
 // opposites maps each condition that denies another to that one.
-var opposites = map[Condition]Condition{NoChanges: Changes, NoEvents: Events, NoLeader: Leader, NotReady: Ready}
+var opposites = map[Condition]Condition{
+	NoChanges: Changes, NoEvents: Events, NoMessages: Messages, NoLeader: Leader, NotReady: Ready,
+}
 
 // Positive returns the condition without its negation, and whether it had one.
 func (c Condition) Positive() (positive Condition, negated bool) {
@@ -57,8 +61,8 @@ func (c Condition) Positive() (positive Condition, negated bool) {
 }
 
 // ExpectationSyntax is the help text on expectations.
-const ExpectationSyntax = "expect changes|events|links|ready|leader|new leader|N voters [at NODE...] within|for TIME, " +
-	"or expect no changes|no events|no leader|not ready [at NODE...] for TIME, " +
+const ExpectationSyntax = "expect changes|events|messages|links|ready|leader|new leader|N voters [at NODE...] within|for TIME, " +
+	"or expect no changes|no events|no messages|no leader|not ready [at NODE...] for TIME, " +
 	"or expect no|at most N events lost"
 
 func (c *compiler) addExpectation(words []string) error {
@@ -100,7 +104,7 @@ func (c *compiler) parseExpectation(words []string, e *Expectation) (err error) 
 			return fmt.Errorf("invalid number of voters %q", count)
 		}
 		e.Condition = Voters
-	} else if p, _ := e.Condition.Positive(); !slices.Contains([]Condition{Changes, Events, Links, Ready, Leader, NewLeader}, p) {
+	} else if p, _ := e.Condition.Positive(); !slices.Contains([]Condition{Changes, Events, Messages, Links, Ready, Leader, NewLeader}, p) {
 		return fmt.Errorf("unknown expectation %q", text)
 	}
 	e.Throughout = keyword == "for"

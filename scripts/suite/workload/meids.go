@@ -44,12 +44,17 @@ func (m *MEIDs) Setup(ctx context.Context) error {
 			return fmt.Errorf("set the owner of %s: not acknowledged", movedMEID(i))
 		}
 	}
+	for i, owner := range m.Apps.owners() {
+		if !m.own(c, m.Nodes[0], "setup", fixedMEID(i), owner) {
+			return fmt.Errorf("set the owner of %s: not acknowledged", fixedMEID(i))
+		}
+	}
 	return nil
 }
 
 // OwnMEID reports whether the workload uses an MEID of this name.
 func OwnMEID(name string) bool {
-	return strings.HasPrefix(name, "moved-") || strings.HasPrefix(name, "contended-")
+	return strings.HasPrefix(name, "moved-") || strings.HasPrefix(name, "fixed-") || strings.HasPrefix(name, "contended-")
 }
 
 func movedMEID(i int) string { return fmt.Sprintf("moved-%d", i) }

@@ -33,6 +33,10 @@ type Apps struct {
 	sinks     map[string][]*rmrapp.App // by side; "M" for MEIDs
 	sides     check.Sinks
 	number    atomic.Uint64
+
+	mu sync.Mutex
+	// newestProbe holds, by node, the send time of the newest probe that has reached its owner.
+	newestProbe map[string]int64
 }
 
 // sendPace is the minimum interval between a sender's messages of each kind.
@@ -155,6 +159,7 @@ func (a *Apps) arrived(n Node, side string, m *proto.Message) {
 	got.SentAt = got.Time
 	got.Sent, got.Side, got.Sink, got.Time = false, side, n.Name, now
 	a.Messages.Write(got)
+	a.noteProbe(got)
 }
 
 // SinkNodes maps the endpoints of MEID sinks to their nodes.
