@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -50,9 +51,14 @@ func (d *desiredGroups) addGroup(at place, args []string) error {
 		return err
 	}
 	op := fsm.SetGroup{Topic: topic, Name: args[2]}
-	err = parseFlags(args[3:], func(f *pflag.FlagSet) { f.IntVar(&op.Prefetch, "prefetch", 0, "") })
+	var prefetch string // pflag's integers would read 010 as octal
+	err = parseFlags(args[3:], func(f *pflag.FlagSet) { f.StringVar(&prefetch, "prefetch", "0", "") })
 	if err != nil {
 		return err
+	}
+	op.Prefetch, err = strconv.Atoi(prefetch)
+	if err != nil {
+		return fmt.Errorf("--prefetch takes a decimal number such as 10, not %.100q", prefetch)
 	}
 	if err := op.Check(); err != nil {
 		return err

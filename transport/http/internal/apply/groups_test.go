@@ -56,6 +56,7 @@ func TestInvalidGroupLinesAreRefused(t *testing.T) {
 		"group add a g --prefetch 257":              "from 1 to 256",
 		"group add a g --prefetch -1":               "from 1 to 256",
 		"group add a g --prefetch":                  "needs an argument",
+		"group add a g --prefetch 1,000":            "takes a decimal number",
 		"group add a g 4":                           "unexpected word",
 		"group add a g --prefetch 1; group add a g": "has another prefetch",
 		"group add a.* g":                           "takes no pattern",
@@ -95,5 +96,13 @@ func TestUndoFileRestoresAPrefetchUnlessItHasChangedAgain(t *testing.T) {
 				t.Errorf("warnings: %q", undone.Warnings)
 			}
 		})
+	}
+}
+
+func TestPrefetchWithALeadingZeroIsDecimal(t *testing.T) {
+	w := newFixture(t)
+	w.ApplyFiles(t, apitest.Files("s", "create a; policy set a --durable; group add a g --prefetch 010"))
+	if got := w.group.View().Graph.Prefetch("a", "g"); got != 10 {
+		t.Errorf("the prefetch is %d, want 10", got)
 	}
 }
