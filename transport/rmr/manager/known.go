@@ -107,7 +107,8 @@ func (m *Manager) codedWarnings() (all finding.List) {
 			"run floe routes standby on to stop sending tables")
 	}
 	inRIC := !v.Routes.Facts.Config().Empty()
-	var unregistered, forgotten, doubtful []string
+	var unregistered, forgotten, doubtful, sharing []string
+	sharesPort := sharingControlPort(v.Apps)
 	for _, a := range v.Apps {
 		d := m.driver(a.Name)
 		if d == nil || !d.status.Load().connected {
@@ -118,6 +119,9 @@ func (m *Manager) codedWarnings() (all finding.List) {
 		}
 		if hasForgottenSubscription(v, a) {
 			forgotten = append(forgotten, a.Name)
+		}
+		if sharesPort[a.Name] {
+			sharing = append(sharing, a.Name)
 		}
 		if d.status.Load().mayHoldDeleted {
 			doubtful = append(doubtful, a.Name)
@@ -130,6 +134,10 @@ func (m *Manager) codedWarnings() (all finding.List) {
 	if len(forgotten) > 0 {
 		all.Add(finding.Advice, "xApps are running, but their forgotten subscriptions have no routes; "+
 			"let them register or subscribe again: "+brief.Join(forgotten, ", "))
+	}
+	if len(sharing) > 0 {
+		all.Add(finding.Advice, "RMR applications share their control port with another, so they can miss route changes and still show as current; "+
+			"give each its own RMR_CTL_PORT, and remove a stopped one with floe routes forget --force NAME: "+brief.Join(sharing, ", "))
 	}
 	if len(doubtful) > 0 {
 		all.Add(finding.Advice, deletedMEIDsHint+": "+brief.Join(doubtful, ", "))
