@@ -87,7 +87,7 @@ func toRecord(v *fsm.View, c *fsm.Change) api.Record {
 		out.Members = append(out.Members, api.MemberChange{ID: s.ID, Was: s.Was, Is: s.Is})
 	}
 	out.Op, _ = c.Describe()
-	out.Text = changeText(c, out.Graph)
+	out.Text = changeText(v, c, out.Graph)
 	return out
 }
 
