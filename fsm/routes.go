@@ -28,7 +28,7 @@ type Routes struct {
 	loads []load // uncommitted loads, longest idle first
 }
 
-// State returns the effective routes: the union of the loaded and derived routes, in which loaded ones take precedence.
+// State returns the effective routes: the union of the loaded and derived routes, in which derived ones take precedence.
 func (r Routes) State() routing.State { return r.union }
 
 // empty reports whether a snapshot can omit the routes.

@@ -12,7 +12,6 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/http/internal/apply"
 	"floe/transport/http/internal/diff"
-	"floe/transport/internal/brief"
 	"floe/transport/internal/httpguard"
 	"floe/transport/routeload"
 )
@@ -87,6 +86,7 @@ func (s *routeService) load(ctx context.Context, r *http.Request) (api.Loaded, e
 	return api.Loaded{
 		Version: result.Version, Routes: result.Routes, MEIDs: result.MEIDs,
 		Changed: result.Version == result.Index+s.replica.View().Shift, Findings: nonNil(p.Findings),
+		Warning: apply.OverriddenWarning(s.replica.View(), p.Update),
 	}, nil
 }
 
@@ -147,13 +147,12 @@ func (s *routeService) diff(ctx context.Context, r *http.Request) (api.RoutesDif
 }
 
 func (s *routeService) lookup(v *fsm.View, q query) (api.RouteFound, error) {
-	return findSent(v, routeQuery(q)), nil
+	return findSent(v, routeQuery(v, q)), nil
 }
 
-func routeQuery(q query) routing.Query {
-	sender := q.Get("sender")
+func routeQuery(v *fsm.View, q query) routing.Query {
 	req := routing.Query{MType: *q.number("mtype"), SubID: routing.AnySubID, MEID: q.Get("meid"),
-		Sender: routing.Sender{Source: sender, Address: sender, Name: sender}}
+		Sender: resolveSender(v, q.Get("sender"))}
 	if subid := q.number("subid"); subid != nil {
 		req.SubID = *subid
 	}
@@ -219,22 +218,7 @@ func (s *routeService) changeMEIDs(ctx context.Context, r *http.Request, record 
 	if err != nil {
 		return api.MEIDsChanged{}, err
 	}
-	return api.MEIDsChanged{Version: result.Version, Changed: result.Count, Warning: overriddenWarning(s.replica.View(), record)}, nil
-}
-
-// overriddenWarning names the MEIDs on which a record has no effect, or returns "".
-func overriddenWarning(v *fsm.View, record routing.Record) string {
-	var kept []string
-	for _, meid := range record.MEIDs {
-		if owner, derived := v.Routes.Facts.State().MEIDs.Owner(meid); derived && owner != record.Owner {
-			kept = append(kept, "RAN "+meid+" at "+owner)
-		}
-	}
-	if len(kept) == 0 {
-		return ""
-	}
-	return "messages still go to the E2 termination that e2mgr assigned, until e2mgr or floe routes forget removes it: " +
-		brief.Join(kept, ", ")
+	return api.MEIDsChanged{Version: result.Version, Changed: result.Count, Warning: apply.OverriddenWarning(s.replica.View(), u)}, nil
 }
 
 func (s *routeService) listTypes(v *fsm.View, _ query) ([]api.MessageType, error) {

@@ -9,7 +9,7 @@ import (
 // traceEndpoints returns the rows of the endpoint table for traces and incoming links, and registers their peer calls.
 func traceEndpoints(c Config, r *replica, incoming *incomingService, streams *streamer) []endpoint {
 	traces := &traceService{
-		workers: c.Workers, strictCost: c.StrictCost,
+		workers: c.Workers, strictCost: c.StrictCost, apps: c.Apps, nodes: c.Nodes,
 		replica: r, incoming: incoming, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints, clients: c.Clients,
 	}
 	live := &liveTraceService{replica: r, streams: streams, peers: c.Peers, tracer: &localTracer{
@@ -45,7 +45,7 @@ func traceEndpoints(c Config, r *replica, incoming *incomingService, streams *st
 			summary: "Stream what happens to the next events that arrive at any node.",
 			params:  []param{topic.require(), count, wait}},
 		{pattern: "GET /v1/trace/message", id: "traceMessage", role: fsm.RoleRead, grant: ungranted,
-			handler: read(traces.traceMessage),
+			handler: readIn(traces.traceMessage),
 			summary: "Show where a message would go, with the state of its sender and endpoints.",
 			params:  []param{mtype.require(), subid, meid, sender}},
 		{pattern: "GET /v1/trace/message/next", id: "traceMessages", role: fsm.RoleRead, grant: ungranted,

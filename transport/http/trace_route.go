@@ -1,6 +1,7 @@
 package http
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"slices"
@@ -20,12 +21,32 @@ type Endpoints interface {
 }
 
 // traceMessage predicts a message's path: the route lookup, plus the state of the sender and of each endpoint.
-func (s *traceService) traceMessage(v *fsm.View, q query) (api.RouteFound, error) {
-	req := routeQuery(q)
+func (s *traceService) traceMessage(ctx context.Context, v *fsm.View, q query) (api.RouteFound, error) {
+	req := routeQuery(v, q)
 	found := findSent(v, req)
+	found.Why = append(found.Why, explainDerived(v, req)...)
 	found.Why = append(found.Why, explainWithdrawn(v, req)...)
 	found.Why = append(found.Why, s.explainPath(v, req, &found)...)
+	if found.Owner != "" {
+		found.Why = append(found.Why, s.explainOwner(ctx, v, found.Owner)...)
+	}
 	return found, nil
+}
+
+// explainDerived reports if the message's route or the owner of its MEID comes from the RIC inventory.
+func explainDerived(v *fsm.View, req routing.Query) (why []string) {
+	e := v.Routes.State().Table.Lookup(req.MType, req.SubID, req.Sender)
+	if e == nil {
+		return nil
+	}
+	derived := v.Routes.Facts.State()
+	if slices.ContainsFunc(derived.Table.Entries(e.Key), e.Equal) {
+		why = append(why, "the route is derived from the RIC inventory, and takes precedence over a loaded one")
+	}
+	if _, found := derived.MEIDs.Owner(req.MEID); found && e.ByMEID {
+		why = append(why, "e2mgr assigned the owner, which takes precedence over floe meid set")
+	}
+	return why
 }
 
 // explainWithdrawn names the applications that a derived route would send the message to, if probes reached them.
@@ -64,6 +85,12 @@ func find(v *fsm.View, req routing.Query) api.RouteFound {
 // destinations are missing topics, the reason is no_topic.
 func findSent(v *fsm.View, req routing.Query) api.RouteFound {
 	found := find(v, req)
+	found.Why = append(found.Why, explainRequestAddress(v, req)...)
+	ownsMEID := found.Owner != "" && (found.Owner == req.Sender.Source || found.Owner == req.Sender.Address)
+	if ownsMEID && v.Distribution.Relay.On(req.MType) {
+		found.Reason = string(routing.NoEndpoint)
+		found.Why = append(found.Why, "the owner is the sender itself, and the relay returns no message to its sender")
+	}
 	missing := missingTopics(v, found.Groups)
 	for _, name := range missing {
 		found.Why = append(found.Why, fmt.Sprintf("there is no topic %q: what is meant for it is dropped", name))

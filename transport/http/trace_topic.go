@@ -39,6 +39,8 @@ type traceService struct {
 	figures   Figures
 	natives   Natives
 	endpoints Endpoints
+	apps      Apps
+	nodes     Nodes
 	clients   Clients
 	workers   workerCounter
 

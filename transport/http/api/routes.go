@@ -15,6 +15,8 @@ type Loaded struct {
 	Changed bool `json:"changed"`
 	// Findings are the warnings.
 	Findings []routing.Finding `json:"findings"`
+	// Warning names the derived routes and the RANs that take precedence over records of the file.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Checked is the result of validating a route file.

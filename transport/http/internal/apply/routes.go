@@ -55,6 +55,9 @@ func (p *applyPlan) planRoutes(d *desired, routeOptions func(*fsm.View) routing.
 		return err
 	}
 	p.out.Warnings = append(p.out.Warnings, warnings...)
+	if overridden := OverriddenWarning(p.all, u); overridden != "" {
+		p.out.Warnings = append(p.out.Warnings, overridden)
+	}
 	for name := range p.destroyed {
 		_, routed := p.all.Routes.Loaded.Table.RouteToTopic(name)
 		p.routesFirst = p.routesFirst || routed

@@ -305,6 +305,9 @@ func PrintLoaded(s *command.Session, path string, loaded api.Loaded, err error) 
 	for _, f := range loaded.Findings {
 		console.Fprintf(s.Err, "%v\n", f)
 	}
+	if loaded.Warning != "" {
+		s.PrintWarnings([]string{loaded.Warning})
+	}
 	return s.Print(loaded, func() {
 		word := "loaded"
 		if !loaded.Changed {

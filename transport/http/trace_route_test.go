@@ -1,0 +1,108 @@
+package http_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"floe/cluster/finding"
+	"floe/fsm"
+	"floe/routing/derive"
+	floehttp "floe/transport/http"
+	"floe/transport/http/api"
+)
+
+// wantMention checks whether the response to a GET request contains a text.
+func (w *fixture) wantMention(t *testing.T, path, text string, want bool) {
+	t.Helper()
+	status, body, _ := w.Do(t, "GET", path, nil)
+	if status != 200 || strings.Contains(body, text) != want {
+		t.Errorf("%s: got %s\nshould contain %q: %v", path, body, text, want)
+	}
+}
+
+func TestTraceMatchesTheSendersNameAndOwnAddress(t *testing.T) {
+	for name, c := range map[string]struct {
+		app     string
+		control []string
+		inDoubt bool
+	}{
+		"direct":     {app: "s:1", control: []string{"10.0.0.5:2", "s:2"}},
+		"behind NAT": {app: "s:1", control: []string{"10.0.0.9:2", "10.0.0.5:2", "s:2"}, inDoubt: true},
+		"replica":    {app: "s:1@10.0.0.5:2", control: []string{"10.0.0.5:2"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newFixture(t)
+			w.group.Must(fsm.RegisterApp{Name: c.app, Control: c.control, Node: "n1"}, fsm.SetRelay{On: true})
+			w.Do(t, "POST", "/v1/routes", "newrt|start\nmse|1000|-1|wrong:1\nmse|1000,10.0.0.5:1|-1|right:1\n"+
+				"mse|1001,s:1|-1|s:1;right:1;10.0.0.5:1\nmse|1002|-1|right:1\nmse|1002,10.0.0.9:1|-1|wrong:1\n"+
+				"mse|1003|-1|%meid\nnewrt|end\nmeid_map|start\nmme_ar|10.0.0.5:1|own\nmeid_map|end|1")
+			for _, sender := range []string{c.app, "10.0.0.5:1"} {
+				path := "/v1/trace/message?meid=own&sender=" + sender + "&mtype="
+				for _, mtype := range []string{"1000", "1001", "1002"} {
+					w.wantMention(t, path+mtype, `"groups":[["right:1"]]`, true)
+					w.wantMention(t, path+mtype, "the result differs", c.inDoubt && mtype == "1002")
+				}
+				w.wantMention(t, path+"1003", "dead_endpoint", true)
+			}
+			w.group.Must(fsm.RegisterApp{Name: "twin:1", Control: []string{"10.0.0.8:2", "10.0.0.5:2"}, Node: "n1"})
+			w.wantMention(t, "/v1/routes/lookup?mtype=1001&sender=10.0.0.5:1", "no_entry", true)
+		})
+	}
+}
+
+func TestLoadTraceAndHistoryReportWhatTheInventoryOverrides(t *testing.T) {
+	w := newFixture(t)
+	w.Do(t, "POST", "/v1/meids", api.SetMEIDs{Owner: "early:1", MEIDs: []string{"g2"}})
+	w.group.Must(fsm.ChangeFacts{Changes: []derive.Change{
+		{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"g2"}},
+		{Kind: derive.AddRoute, Route: &derive.Route{MType: 1000, SubID: -1, Groups: [][]string{{"d:1"}}}},
+	}})
+	_, body, _ := w.Do(t, "POST", "/v1/routes", someText)
+	if !strings.Contains(body, "mse|1000|-1|d:1") || !strings.Contains(body, "RAN g2 at e:1") {
+		t.Errorf("the load returns %s", body)
+	}
+	const byMEID = "/v1/trace/message?mtype=1001&subid=7&meid="
+	w.wantMention(t, "/v1/trace/message?mtype=1000", "is derived", true)
+	w.wantMention(t, byMEID+"g2", "is derived", false)
+	w.wantMention(t, byMEID+"g2", "e2mgr assigned", true)
+	w.wantMention(t, byMEID+"gnb_001_001_0000019b", "e2mgr assigned", false)
+
+	w.group.Must(fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "f:1", RANs: []string{"g2"}}}})
+	w.Do(t, "DELETE", "/v1/meids", api.DeleteMEIDs{MEIDs: []string{"g2"}})
+	for _, text := range []string{"g2 now at early:1", "g2 set to e1:1 (e2mgr kept it at e:1)", "g2 deleted (e2mgr kept it at f:1)"} {
+		w.wantMention(t, "/v1/history", text, true)
+	}
+}
+
+// lostOwners reports e:10 in the status, and app:1 in the list of applications.
+type lostOwners struct{ nodes }
+
+func (*lostOwners) Status(context.Context) api.Status {
+	return api.Status{Findings: []api.StatusFinding{
+		{Code: string(finding.AppUnreachable), Text: "RMR receivers are unreachable from the leader: e:10 (refused)"},
+		{Code: string(finding.Advice), Text: "an unreachable list has e:1"},
+	}}
+}
+
+func (*lostOwners) Apps(context.Context) []api.App {
+	return []api.App{{Name: "app:1", State: "unreachable"}, {Name: "e:1", State: "current"}}
+}
+
+func TestTraceReportsOnlyAnUnreachableOwner(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) {
+		c.Nodes = &lostOwners{}
+		c.Apps = &lostOwners{}
+	})
+	w.Do(t, "POST", "/v1/routes", someText)
+	w.group.Must(
+		fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e:10"}}},
+		fsm.RegisterApp{Name: "app:1", Control: []string{"10.0.0.5:2"}, Node: "n1"},
+		fsm.RegisterApp{Name: "e:1", Control: []string{"10.0.0.6:2"}, Node: "n1"},
+		fsm.SetProbed{Dead: []string{"a:1"}},
+	)
+	for owner, want := range map[string]bool{"a:1": true, "e:10": true, "app:1": true, "10.0.0.5:1": true, "e:1": false} {
+		w.Do(t, "POST", "/v1/meids", api.SetMEIDs{Owner: owner, MEIDs: []string{"g"}})
+		w.wantMention(t, "/v1/trace/message?mtype=1001&subid=7&meid=g", "unreachable", want)
+	}
+}
