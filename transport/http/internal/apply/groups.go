@@ -56,7 +56,7 @@ func (d *desiredGroups) addGroup(at place, args []string) error {
 	if err != nil {
 		return err
 	}
-	op.Prefetch, err = strconv.Atoi(prefetch)
+	op.Prefetch, err = parsePrefetch(prefetch)
 	if err != nil {
 		return fmt.Errorf("--prefetch takes a decimal number such as 10, not %.100q", prefetch)
 	}
@@ -64,6 +64,16 @@ func (d *desiredGroups) addGroup(at place, args []string) error {
 		return err
 	}
 	return d.declareGroup(desiredGroup{op, at})
+}
+
+// parsePrefetch reads digits as a decimal number. It also accepts Go's other integer literals, such as 0x10.
+func parsePrefetch(text string) (int, error) {
+	decimal, err := strconv.Atoi(text)
+	if err == nil {
+		return decimal, nil
+	}
+	literal, err := strconv.ParseInt(text, 0, strconv.IntSize)
+	return int(literal), err
 }
 
 // declareGroup adds a group, unless that would repeat or contradict an earlier command.

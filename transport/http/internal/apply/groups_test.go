@@ -99,10 +99,15 @@ func TestUndoFileRestoresAPrefetchUnlessItHasChangedAgain(t *testing.T) {
 	}
 }
 
-func TestPrefetchWithALeadingZeroIsDecimal(t *testing.T) {
-	w := newFixture(t)
-	w.ApplyFiles(t, apitest.Files("s", "create a; policy set a --durable; group add a g --prefetch 010"))
-	if got := w.group.View().Graph.Prefetch("a", "g"); got != 10 {
-		t.Errorf("the prefetch is %d, want 10", got)
+func TestPrefetchIsDecimalUnlessItNamesItsBase(t *testing.T) {
+	for text, want := range map[string]int{"010": 10, "09": 9, "+7": 7, "1_0": 10, "0x10": 16, "0o10": 8, "0b10": 2} {
+		t.Run(text, func(t *testing.T) {
+			w := newFixture(t)
+			w.ApplyFiles(t, apitest.Files("s", "create a; policy set a --durable; group add a g --prefetch "+text))
+			got := w.group.View().Graph.Prefetch("a", "g")
+			if got != want {
+				t.Errorf("the prefetch is %d, want %d", got, want)
+			}
+		})
 	}
 }
