@@ -35,6 +35,7 @@ func (s *historyService) list(v *fsm.View, q query) (api.History, error) {
 	topic, named := q.Get("topic"), q.Has("topic")
 	out := api.History{Index: v.Index, Floor: v.History.Floor(), Changes: []api.Record{}}
 	changes, _ := v.History.After(0)
+	owners := newPastOwners(v)
 	for _, c := range slices.Backward(changes) {
 		if len(out.Changes) == limit {
 			break
@@ -42,7 +43,7 @@ func (s *historyService) list(v *fsm.View, q query) (api.History, error) {
 		if c.ByNode && !all && !named || named && !mayTouch(c, topic) {
 			continue
 		}
-		out.Changes = append(out.Changes, toRecord(v, c))
+		out.Changes = append(out.Changes, toRecord(v, owners, c))
 	}
 	slices.Reverse(out.Changes)
 	return out, nil
@@ -63,7 +64,7 @@ func mayTouch(c *fsm.Change, topic string) bool {
 }
 
 // toRecord converts a change to its API form.
-func toRecord(v *fsm.View, c *fsm.Change) api.Record {
+func toRecord(v *fsm.View, owners *pastOwners, c *fsm.Change) api.Record {
 	out := api.Record{
 		Index: c.Index, From: c.From, ByNode: c.ByNode, Topics: nonNil(c.TopicNames()), Graph: graphChanges(v, c), Cut: c.Cut,
 		Removed: []string{}, Added: []string{},
@@ -87,7 +88,7 @@ func toRecord(v *fsm.View, c *fsm.Change) api.Record {
 		out.Members = append(out.Members, api.MemberChange{ID: s.ID, Was: s.Was, Is: s.Is})
 	}
 	out.Op, _ = c.Describe()
-	out.Text = changeText(v, c, out.Graph)
+	out.Text = changeText(owners, c, out.Graph)
 	return out
 }
 

@@ -19,7 +19,7 @@ func Describe(v *fsm.View, op fsm.Op, index uint64) string {
 	if index != 0 && index <= v.Index && v.Version >= fsm.HistoryVersion && !c.ByNode {
 		changes, complete := v.History.After(index - 1)
 		if len(changes) > 0 && changes[0].Index == index {
-			return changeText(v, changes[0], graphChanges(v, changes[0]))
+			return changeText(newPastOwners(v), changes[0], graphChanges(v, changes[0]))
 		}
 		if complete {
 			note = " (no effect)"
@@ -28,7 +28,7 @@ func Describe(v *fsm.View, op fsm.Op, index uint64) string {
 	if o, ok := op.(fsm.ChangeRoutes); ok {
 		addRequestedRoutes(c, o)
 	}
-	return changeText(v, c, diff.Steps(v, op)) + note
+	return changeText(newPastOwners(v), c, diff.Steps(v, op)) + note
 }
 
 // addRequestedRoutes lists the routes and MEIDs that an op names as if all had changed.
@@ -48,7 +48,7 @@ func addRequestedRoutes(c *fsm.Change, o fsm.ChangeRoutes) {
 }
 
 // changeText summarizes a change in one line.
-func changeText(v *fsm.View, c *fsm.Change, graph []api.Change) string {
+func changeText(owners *pastOwners, c *fsm.Change, graph []api.Change) string {
 	i := slices.IndexFunc(graph, func(g api.Change) bool { return g.Op == "destroy" })
 	if c.Kind == fsm.KindDestroyTopic && i >= api.ShownSteps {
 		graph = slices.Concat(graph[i:], graph[:i]) // list the destroy first, so that truncation keeps it
@@ -65,7 +65,7 @@ func changeText(v *fsm.View, c *fsm.Change, graph []api.Change) string {
 	for _, m := range c.Servers {
 		parts = append(parts, memberText(m))
 	}
-	if text := routesText(v, c); text != "" {
+	if text := routesText(owners, c); text != "" {
 		parts = append(parts, text)
 	}
 	op, lead := c.Describe()
@@ -131,13 +131,13 @@ func memberText(m fsm.ServerChange) string {
 }
 
 // routesText returns the number of changed routes and MEIDs, and names the first few.
-func routesText(v *fsm.View, c *fsm.Change) string {
+func routesText(owners *pastOwners, c *fsm.Change) string {
 	var routes, meids []string
 	for i := range min(len(c.Routes), api.ShownSteps) {
 		routes = append(routes, c.Routes[i].Key().String())
 	}
 	for _, m := range c.MEIDs[:min(len(c.MEIDs), api.ShownSteps)] {
-		meids = append(meids, meidText(v, c.Index, m))
+		meids = append(meids, meidText(owners, c.Index, m))
 	}
 	var parts []string
 	for _, text := range []string{changedText(c.NRoutes, "route", routes), changedText(c.NMEIDs, "MEID", meids)} {
@@ -149,10 +149,10 @@ func routesText(v *fsm.View, c *fsm.Change) string {
 }
 
 // meidText describes the change of one MEID at index, which is 0 for a change that was only requested.
-func meidText(v *fsm.View, index uint64, m fsm.MEIDChange) string {
+func meidText(owners *pastOwners, index uint64, m fsm.MEIDChange) string {
 	kept := ""
-	if !m.Derived && index != 0 && !v.Routes.Facts.Empty() {
-		kept = derivedOwnerAt(v, index, m.MEID)
+	if !m.Derived && index != 0 {
+		kept = owners.at(index, m.MEID)
 	}
 	switch {
 	case m.Is == "" && kept == "":
@@ -163,27 +163,6 @@ func meidText(v *fsm.View, index uint64, m fsm.MEIDChange) string {
 		return m.MEID + " now at " + m.Is
 	}
 	return fmt.Sprintf("%s set to %s (e2mgr kept it at %s)", m.MEID, m.Is, kept)
-}
-
-// derivedOwnerAt returns the owner that the RIC inventory gave an MEID at index. It returns "" if there was none, or if
-// a later change of the inventory was too large to record.
-func derivedOwnerAt(v *fsm.View, index uint64, meid string) string {
-	later, _ := v.History.After(index)
-	for _, c := range later {
-		if c.Kind == fsm.KindChangeRoutes {
-			continue // it cannot change the inventory
-		}
-		for _, m := range c.MEIDs {
-			if m.Derived && m.MEID == meid {
-				return m.Was
-			}
-		}
-		if c.Kind == fsm.KindChangeFacts && c.Cut && c.NMEIDs > 0 {
-			return ""
-		}
-	}
-	owner, _ := v.Routes.Facts.State().MEIDs.Owner(meid)
-	return owner
 }
 
 // changedText returns "n things changed", followed by the names in shown. It returns "" if n is 0.

@@ -75,6 +75,21 @@ func TestLoadTraceAndHistoryReportWhatTheInventoryOverrides(t *testing.T) {
 	}
 }
 
+func TestHistoryNamesTheDerivedOwnerOfEachMoment(t *testing.T) {
+	w := newFixture(t)
+	owners := []string{"a:1", "b:1", "c:1", "d:1"}
+	for _, owner := range owners {
+		w.group.Must(fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: owner, RANs: []string{"g", "h"}}}})
+		w.Do(t, "POST", "/v1/meids", api.SetMEIDs{Owner: "not-" + owner, MEIDs: []string{"g", "h", "own"}})
+	}
+	for _, owner := range owners {
+		for _, meid := range []string{"g", "h"} {
+			w.wantMention(t, "/v1/history", meid+" set to not-"+owner+" (e2mgr kept it at "+owner+")", true)
+		}
+		w.wantMention(t, "/v1/history", "own now at not-"+owner, true)
+	}
+}
+
 // lostOwners reports e:10 in the status, and app:1 in the list of applications.
 type lostOwners struct{ nodes }
 

@@ -174,9 +174,10 @@ func (w *eventWriter) changes(v *fsm.View, p *access.Permissions, at uint64) (ui
 			Message: fmt.Sprintf("the history no longer has the changes after index %d up to %d: read graph and routes again, as of index %d or later", at, v.History.Floor(), v.Index)}
 		return v.Index, w.event("gap", v.Index, gap)
 	}
+	owners := newPastOwners(v)
 	for _, c := range changes {
 		if visible := v.VisibleChange(p, c); visible != nil {
-			if err := w.event("change", c.Index, toRecord(v, visible)); err != nil {
+			if err := w.event("change", c.Index, toRecord(v, owners, visible)); err != nil {
 				return at, err
 			}
 		}
