@@ -51,8 +51,9 @@ func (s *traceService) ownerDisconnection(ctx context.Context, v *fsm.View, owne
 	ctx, cancel := context.WithTimeout(ctx, ownerCheckTime)
 	defer cancel()
 	for _, a := range s.apps.Apps(ctx) {
-		if a.Name == app.Name && a.State == "unreachable" {
-			cause := strings.TrimPrefix(a.Error, "unreachable: ")
+		// The state is also "unreachable" if only the node that serves the application does not answer.
+		cause, dialFailed := strings.CutPrefix(a.Error, "unreachable: ")
+		if a.Name == app.Name && a.State == "unreachable" && dialFailed {
 			return []string{fmt.Sprintf("floe routes apps shows the owner %s as unreachable: %s", a.Name, cause)}
 		}
 	}

@@ -101,7 +101,11 @@ func (*lostOwners) Status(context.Context) api.Status {
 }
 
 func (*lostOwners) Apps(context.Context) []api.App {
-	return []api.App{{Name: "app:1", State: "unreachable"}, {Name: "e:1", State: "current"}}
+	return []api.App{
+		{Name: "app:1", State: "unreachable", Error: "unreachable: connection refused"},
+		{Name: "e:1", State: "current"},
+		{Name: "f:1", State: "unreachable", Error: "node n2 does not answer: timeout"},
+	}
 }
 
 func TestTraceReportsOnlyAnUnreachableOwner(t *testing.T) {
@@ -114,9 +118,10 @@ func TestTraceReportsOnlyAnUnreachableOwner(t *testing.T) {
 		fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e:10"}}},
 		fsm.RegisterApp{Name: "app:1", Control: []string{"10.0.0.5:2"}, Node: "n1"},
 		fsm.RegisterApp{Name: "e:1", Control: []string{"10.0.0.6:2"}, Node: "n1"},
+		fsm.RegisterApp{Name: "f:1", Control: []string{"10.0.0.7:2"}, Node: "n1"},
 		fsm.SetProbed{Dead: []string{"a:1"}},
 	)
-	for owner, want := range map[string]bool{"a:1": true, "e:10": true, "app:1": true, "10.0.0.5:1": true, "e:1": false} {
+	for owner, want := range map[string]bool{"a:1": true, "e:10": true, "app:1": true, "10.0.0.5:1": true, "e:1": false, "f:1": false} {
 		w.Do(t, "POST", "/v1/meids", api.SetMEIDs{Owner: owner, MEIDs: []string{"g"}})
 		w.wantMention(t, "/v1/trace/message?mtype=1001&subid=7&meid=g", "unreachable", want)
 	}
