@@ -41,8 +41,7 @@ func (all *workerNodes) add(n *Native, member *subscription) {
 		all.list[i].members += member.weight.Load()
 		return
 	}
-	answers, stalled := n.pathTo(via)
-	if answers {
+	if answers, stalled := n.pathTo(via); answers {
 		all.list = append(all.list, workerNode{via: via, members: member.weight.Load(), stalled: stalled, load: all.loadOf(via)})
 	}
 }

@@ -179,3 +179,18 @@ func TestWorkerThatLeavesItsGroupFreesItsPlaces(t *testing.T) {
 		})
 	}
 }
+
+func TestWorkerThatStaysInItsGroupKeepsItsPlace(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := startGroupCluster(t, 1, 0)
+		c.setPrefetch(1)
+		w := c.work(0, "orders", refusesBad("+TERM "+detailDraining, time.Hour))
+		c.publish(0, "bad", 1)
+		c.publish(0, "e", 5)
+		time.Sleep(time.Second)
+		w.client.Limit(granted("w", "|orders"))
+		time.Sleep(time.Second)
+		c.wantReceived(2)
+		c.want(0, 1, 0)
+	})
+}

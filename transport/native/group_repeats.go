@@ -145,11 +145,10 @@ func (r *repeats) idle() int { return len(r.waiting) + len(r.suspects) }
 // acknowledged records an acknowledgement. p is nil for an event's first attempt.
 func (r *repeats) acknowledged(p *repeat) {
 	r.balance++
-	if p == nil {
-		return
+	if p != nil {
+		r.leaveWorker(p, true)
+		r.remove(p)
 	}
-	r.leaveWorker(p, true)
-	r.remove(p)
 }
 
 // add makes a repeat of an event whose first attempt has ended.

@@ -485,3 +485,18 @@ func TestTokensDifferWithinAndBetweenSources(t *testing.T) {
 		}
 	}
 }
+
+func TestStateOfARepeatAfterEachEnding(t *testing.T) {
+	for kind, want := range map[endingKind][]repeatState{
+		unsent:     {ordinary, suspect, suspect, crashing},
+		lost:       {suspect, suspect, crashing, crashing},
+		timedOut:   {ordinary, ordinary, ordinary, ordinary},
+		endedByNak: {ordinary, ordinary, ordinary, ordinary},
+	} {
+		for i, from := range []repeatState{ordinary, suspect, isolated, crashing} {
+			if got := from.after(kind); got != want[i] {
+				t.Errorf("ending %d leads from state %d to %d, want %d", kind, from, got, want[i])
+			}
+		}
+	}
+}
