@@ -227,8 +227,8 @@ func (e *effect) prefetch(c PrefetchChange) {
 func (e *effect) routes(was, is routing.State, c routing.Changes, derived bool) {
 	e.change.NRoutes += len(c.Routes)
 	e.change.NMEIDs += len(c.MEIDs)
-	if 60*len(c.Routes)+50*len(c.MEIDs) > 2*maxChange {
-		e.change.Cut = true // too many to record, and comparing them would be slow
+	if tooManyToRecord(len(c.Routes), len(c.MEIDs)) {
+		e.change.Cut = true // comparing them would be slow
 		return
 	}
 	for _, key := range sortedKeys(c.Routes) {
@@ -270,3 +270,5 @@ func recordsOf(entries []*routing.Entry) []RouteRecord {
 	}
 	return records
 }
+
+func tooManyToRecord(keys, meids int) bool { return 60*keys+50*meids > 2*maxChange }

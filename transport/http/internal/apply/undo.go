@@ -40,8 +40,8 @@ func OfferUndo(v *fsm.View, op fsm.Op, receipt string, p *access.Permissions) er
 	if hasCurrentUndo(receipt, v) {
 		return nil
 	}
-	if op.Kind() == fsm.KindChangeRoutes && v.Routes.LoadedAt == 0 {
-		return nil // a first load replaces nothing
+	if load, ok := op.(fsm.ChangeRoutes); ok {
+		return offerLoadUndo(v, load, receipt, p)
 	}
 	s, err := Simulate(v, []fsm.Op{op})
 	if err != nil {
@@ -129,11 +129,16 @@ func (s Simulation) OfferUndo(receipt string, p *access.Permissions) error {
 	if err != nil {
 		return err
 	}
+	return offerFile(s.before, file, receipt)
+}
+
+// offerFile returns an [*UndoNeeded] for a change of v, unless the receipt is that of the same file.
+func offerFile(v *fsm.View, file []byte, receipt string) error {
 	hash := fmt.Sprintf("-%.16x", sha256.Sum256(file))
 	if strings.HasSuffix(receipt, hash) {
 		return nil
 	}
-	return &UndoNeeded{file, fmt.Sprint(s.before.Index, hash)}
+	return &UndoNeeded{file, fmt.Sprint(v.Index, hash)}
 }
 
 // restores reports whether an op of an undo brings something back. If none does, the change only adds.
@@ -164,6 +169,13 @@ func checkUndo(v *fsm.View, p *access.Permissions, op fsm.Op) error {
 
 // encodeUndo returns the undo file of the change that leads to after.
 func encodeUndo(after *fsm.View, ops []fsm.Op) ([]byte, error) {
+	values := itemValues(after, ops)
+	values[leftRoutes] = routeChecksums(after.Routes.Loaded, ops)
+	return encodeUndoFile(after, ops, values)
+}
+
+// encodeUndoFile returns an undo file for the cluster of v. values become undoFile.left.
+func encodeUndoFile(v *fsm.View, ops []fsm.Op, values map[string]string) ([]byte, error) {
 	var commands []fsm.Op
 	for _, op := range ops {
 		routes, ok := op.(fsm.ChangeRoutes)
@@ -175,7 +187,7 @@ func encodeUndo(after *fsm.View, ops []fsm.Op) ([]byte, error) {
 			commands = append(commands, fsm.StageRoutes{Blocks: part}) // which is compressed
 		}
 	}
-	file := bytes.NewBufferString(undoMagic + after.ClusterID + "\n")
+	file := bytes.NewBufferString(undoMagic + v.ClusterID + "\n")
 	for _, op := range commands {
 		b, err := fsm.Command{Op: op}.EncodeFor(fsm.ProgramVersion)
 		if err != nil {
@@ -183,9 +195,7 @@ func encodeUndo(after *fsm.View, ops []fsm.Op) ([]byte, error) {
 		}
 		file.Write(append(base64.StdEncoding.AppendEncode(file.AvailableBuffer(), b), '\n'))
 	}
-	if after.Version >= fsm.Version7 { // an older node would take the line for damage
-		values := itemValues(after, ops)
-		values[leftRoutes] = routeChecksums(after.Routes.Loaded, ops)
+	if v.Version >= fsm.Version7 { // an older node would take the line for damage
 		left, _ := json.Marshal(values) // cannot fail for strings
 		file.WriteString(undoLeft + base64.StdEncoding.EncodeToString(left) + "\n")
 	}

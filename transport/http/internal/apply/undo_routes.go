@@ -9,6 +9,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/topics/access"
 )
 
 // leftRoutes is the entry of undoFile.left that has a checksum for each of the file's routeItems, in base64.
@@ -63,6 +64,33 @@ func routeChecksums(after routing.State, ops []fsm.Op) string {
 		}
 	}
 	return base64.StdEncoding.EncodeToString(sums)
+}
+
+// offerLoadUndo implements [OfferUndo] for a change of routes or MEIDs, without a simulation.
+func offerLoadUndo(v *fsm.View, load fsm.ChangeRoutes, receipt string, p *access.Permissions) error {
+	if receipt == "" || v.Routes.LoadedAt == 0 { // a first load replaces nothing
+		return nil
+	}
+	inverse, err := v.InverseLoad(load)
+	if err != nil {
+		return nil // the proposal gets the same refusal, and an audit line
+	}
+	undo := fsm.ChangeRoutes{Blocks: inverse.Blocks}
+	revertible := !inverse.Cut && v.Version >= fsm.HistoryVersion
+	if revertible || !restores(undo) || checkUndo(v, p, undo) != nil {
+		return nil
+	}
+	var text []byte
+	sums := make([]byte, 0, crc32.Size*len(inverse.Left))
+	for _, left := range inverse.Left {
+		text = append(text[:0], left...)
+		sums = binary.BigEndian.AppendUint32(sums, crc32.ChecksumIEEE(text))
+	}
+	file, err := encodeUndoFile(v, []fsm.Op{undo}, map[string]string{leftRoutes: base64.StdEncoding.EncodeToString(sums)})
+	if err != nil {
+		return err
+	}
+	return offerFile(v, file, receipt)
 }
 
 // sparingLaterRoutes returns the routes of an undo file, without the items that have changed again.
