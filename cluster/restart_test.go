@@ -141,6 +141,10 @@ func TestCriticalChangeSurvivesAnImmediatePowerCut(t *testing.T) {
 	for name, ops := range map[string][]fsm.Op{
 		"policy":                  {durable},
 		"link of a durable topic": {durable, create("a"), create("b"), fsm.Link{From: "a", To: "b"}},
+		"new durable topic":       {durable, create("a")},
+		"destroyed durable topic": {durable, create("a"), fsm.DestroyTopic{Name: "a"}},
+		"link to a durable topic": {durable, create("a"), create("b"), fsm.Link{From: "b", To: "a"}},
+		"cost of that link":       {durable, create("a"), create("b"), fsm.Link{From: "b", To: "a", Cost: 1}, fsm.Link{From: "b", To: "a", Cost: 2, Replace: true}},
 		"access default":          {fsm.SetAccessDefault{Deny: true}},
 		"revoked token":           {token, fsm.DropToken{Name: "t"}},
 		"standby":                 {fsm.SetStandby{On: true}},

@@ -48,7 +48,10 @@ func changesRows(*options) []row {
 		{name: "3 nodes, 64 clients at a follower", table: changesTable,
 			runner: changesLoad{clients: 64, follower: true}, targets: asFastAsEtcd[:1]},
 		{name: "64 authenticated clients at a follower", table: changesAuthTable, floeOnly: true,
-			runner:  changesAuth{changesLoad{clients: 64, follower: true}},
+			runner:  changesSetting{changesLoad{clients: 64, follower: true, token: true}, changesOpenRate},
+			targets: []target{{metric: keptRate, atLeast: true, limit: 0.95}}},
+		{name: "1 client at the leader, ordinary topics", table: changesPolicyTable, floeOnly: true,
+			runner:  changesSetting{changesLoad{clients: 1, policy: true}, changesPlainRate},
 			targets: []target{{metric: keptRate, atLeast: true, limit: 0.95}}},
 		{name: "10,000 create lines", table: changesScriptTable, runner: changesScript(10_000), floeOnly: true},
 	}
@@ -59,6 +62,7 @@ type changesLoad struct {
 	clients  int
 	follower bool // send requests to a follower instead of the leader
 	token    bool // turn floe's authentication on
+	policy   bool // make another topic durable
 }
 
 func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, err error) {
@@ -70,6 +74,11 @@ func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, 
 	defer func() { err = errors.Join(err, f.discard()) }()
 	args := []string{fmt.Sprint("--clients=", l.clients), fmt.Sprint("--time=", secondsToDuration(b.seconds)),
 		fmt.Sprint("--follower=", l.follower), fmt.Sprint("--etcd=", etcd)}
+	if l.policy {
+		if err := addDurableTopic(ctx, f.servers[0]); err != nil {
+			return nil, err
+		}
+	}
 	if l.token {
 		token, err := b.addToken(ctx, f.servers[0].http)
 		if err != nil {
