@@ -157,6 +157,8 @@ func (x *Export) step(walkers []*walker, maxEvents int64) (run Run, more bool, e
 	places = slices.DeleteFunc(places, func(p place) bool {
 		return p.disk != first.disk || p.span.fixed.To != first.span.fixed.To
 	})
+	// A walker with fewer parts may be behind the first. Moving it along would skip its events in between.
+	places = slices.DeleteFunc(places, func(p place) bool { return p.at < first.at })
 	until := first.at + maxEvents
 	for _, p := range places {
 		until = min(until, p.until)
