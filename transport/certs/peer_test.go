@@ -238,7 +238,9 @@ type corruptingConn struct {
 
 func (c *corruptingConn) Write(b []byte) (int, error) {
 	if c.corrupt {
-		b[len(b)-1]++
+		changed := append([]byte(nil), b...)
+		changed[len(b)-1]++
+		return c.Conn.Write(changed)
 	}
 	return c.Conn.Write(b)
 }
