@@ -151,3 +151,38 @@ func TestLocalLinkDoesNotReplaceALinkToItsNamesake(t *testing.T) {
 		t.Errorf("no local link after an unlink: %s", got)
 	}
 }
+
+func TestIceLinkConvertsToARegisteredCluster(t *testing.T) {
+	w, _, _ := teamFixture(t)
+	w.group.Must(fsm.Link{From: "a.x", Remote: iceTarget("east", "X", "@one")})
+	serial := w.group.View().Graph.Topic("a.x").Links[0].Serial
+	got := w.withToken(t, "root", `POST /v1/links {"from":"a.x","to":"east/X","replace":true}`)
+	if l := w.group.View().Graph.Topic("a.x").Links[0]; l.Serial != serial || l.Remote.Cluster == "" {
+		t.Errorf("got %s and the link %+v", got, l)
+	}
+}
+
+func TestNewLinkAndConversionNeedTheOtherCluster(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.Clusters = silentCluster{} })
+		w.group.Must(fsm.Link{From: "a.x", Remote: iceTarget("east", "X", "@one")})
+		graph := w.group.View().Graph
+		for _, to := range []string{"east/X", "east/new"} {
+			got := w.withToken(t, "root", `POST /v1/links {"from":"a.x","cost":7,"replace":true,"to":"`+to+`"}`)
+			if !strings.Contains(got, "error") || w.group.View().Graph != graph {
+				t.Errorf("%s: got %s, want an error and no change", to, got)
+			}
+		}
+	})
+}
+
+func TestBatchBlamesNoNamesakeForADuplicateLink(t *testing.T) {
+	w, _, _ := teamFixture(t)
+	const link = `{"op":"link","from":"a.x","to":"secret"}`
+	for _, changes := range []string{link + "," + link, link} {
+		got := w.withToken(t, "root", `POST /v1/links/batch {"changes":[`+changes+"]}")
+		if !strings.Contains(got, "link_exists") || strings.Contains(got, "same Ice identity") {
+			t.Errorf("%s: got %s", changes, got)
+		}
+	}
+}

@@ -126,3 +126,13 @@ func TestTraceReportsOnlyAnUnreachableOwner(t *testing.T) {
 		w.wantMention(t, "/v1/trace/message?mtype=1001&subid=7&meid=g", "unreachable", want)
 	}
 }
+
+func TestTraceTellsWhenTheRelayWouldReturnAMessageToItsSender(t *testing.T) {
+	w := newFixture(t)
+	w.Do(t, "POST", "/v1/routes", "newrt|start\nmse|1003|-1|%meid\nnewrt|end\nmeid_map|start\nmme_ar|s:1|own\nmeid_map|end|1")
+	const path, why = "/v1/trace/message?meid=own&mtype=1003&sender=", "the owner is the sender itself"
+	w.wantMention(t, path+"s:1", why, false)
+	w.group.Must(fsm.SetRelay{On: true})
+	w.wantMention(t, path+"s:1", why, true)
+	w.wantMention(t, path+"other:1", why, false)
+}

@@ -1,6 +1,7 @@
 package apply_test
 
 import (
+	"encoding/base64"
 	"strings"
 	"testing"
 
@@ -83,6 +84,56 @@ func TestUndoRestoresAnAddressUnlessItChangedAgain(t *testing.T) {
 		w.ApplyFiles(t, apitest.Files("undo", undo))
 		if _, links, _ := w.Do(t, "GET", "/v1/links", nil); !strings.Contains(links, want) {
 			t.Errorf("after %s, want %q in %s", later, want, links)
+		}
+	}
+}
+
+func TestPruneKeepsALinkThatReturnsFromAClusterToAnAddress(t *testing.T) {
+	w := newFixture(t)
+	files := apitest.Files("g", "create A; link A east/X 5 --at @one")
+	w.ApplyFiles(t, files)
+	w.ApplyFiles(t, apitest.Files("g", "clusters add east h:1"))
+	w.ApplyFiles(t, apitest.Files("g", "link A east/X 5"))
+	converted := w.group.View().Graph.Topic("A").Links[0]
+	if converted.Remote.Cluster == "" {
+		t.Fatalf("the link does not lead to the cluster: %+v", converted.Remote)
+	}
+	w.ApplyFiles(t, apitest.Pruning(files))
+	links := w.group.View().Graph.Topic("A").Links
+	if len(links) != 1 || links[0].Serial != converted.Serial || links[0].Remote.Cluster != "" {
+		t.Errorf("after the return to the address, the links are %+v", links)
+	}
+}
+
+func TestPruneKeepsALinkThatItConverts(t *testing.T) {
+	w := newFixture(t)
+	w.ApplyFiles(t, apitest.Files("g", "create A; link A east/X 5 --at @one"))
+	got := w.ApplyFiles(t, apitest.Pruning(apitest.Files("g", "clusters add east h:1; create A; link A east/X 5")))
+	if len(got.Changes) != 1 || got.Changes[0].To != "east/X" {
+		t.Errorf("the changes are %+v, want only that of the link to east/X", got.Changes)
+	}
+}
+
+func TestExportOfAnIceLinkHasNoWarning(t *testing.T) {
+	w := newFixture(t)
+	w.ApplyFiles(t, apitest.Files("g", "create A; link A Old/X --at @one"))
+	_, body, _ := w.Do(t, "GET", "/v1/export", nil)
+	if !strings.Contains(body, "graph.txt") || strings.Contains(body, "left out") {
+		t.Errorf("the export is %s", body)
+	}
+}
+
+func TestUndoAcceptsAFileThatRecordsOnlyTheCost(t *testing.T) {
+	left := base64.StdEncoding.EncodeToString([]byte(`{"the link from \"A\" to \"Old/topic.X\"":"7"}`))
+	for later, want := range map[string]int32{"7": 5, "9": 9} {
+		w := newFixture(t)
+		w.ApplyFiles(t, apitest.Files("g", "create A B; link A Old/X 5 --at @one"))
+		undo := w.applyWith(t, apitest.Pruning(apitest.Files("g", "link A Old/X 7")), "Floe-Undo", "ask").Undo
+		commands, _, _ := strings.Cut(undo, "\nleft ")
+		w.ApplyFiles(t, apitest.Files("g", "link A Old/X "+later))
+		w.ApplyFiles(t, apitest.Files("undo", commands+"\nleft "+left+"\nend\n"))
+		if got := w.group.View().Graph.Topic("A").Links[0].Cost; got != want {
+			t.Errorf("the undo of the cost %s gives %d, want %d", later, got, want)
 		}
 	}
 }

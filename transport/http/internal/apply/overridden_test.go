@@ -32,3 +32,15 @@ func TestApplyWarnsOnlyOfRecordsThatDerivedRoutesOverride(t *testing.T) {
 		}
 	}
 }
+
+func TestApplyWarnsOnlyOfRANsThatE2mgrAssignedElsewhere(t *testing.T) {
+	w := newFixture(t)
+	w.group.Must(fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"g"}}}})
+	for record, want := range map[string]string{"mme_ar|a:1|g": "RAN g at e:1", "mme_ar|e:1|g": "", "mme_ar|a:1|h": ""} {
+		applied := w.ApplyFiles(t, apitest.Files("routes.txt", "meid_map|start\n"+record+"\nmeid_map|end|1\n"))
+		_, got, _ := strings.Cut(strings.Join(applied.Warnings, "\n"), "removes it: ")
+		if got != want {
+			t.Errorf("%s: got the warnings %q, want one about %q", record, applied.Warnings, want)
+		}
+	}
+}
