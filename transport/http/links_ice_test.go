@@ -186,3 +186,31 @@ func TestBatchBlamesNoNamesakeForADuplicateLink(t *testing.T) {
 		}
 	}
 }
+
+// viewBehindRead is a group whose View stays at stale, once that is set.
+type viewBehindRead struct {
+	floehttp.Group
+	stale *fsm.View
+}
+
+func (g *viewBehindRead) View() *fsm.View {
+	if g.stale != nil {
+		return g.stale
+	}
+	return g.Group.View()
+}
+
+func TestCostChangeOnAStaleNodeKeepsTheNewAddress(t *testing.T) {
+	group := &viewBehindRead{}
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) {
+		group.Group = c.Group
+		c.Group = group
+	})
+	w.group.Must(fsm.Link{From: "a.x", Remote: iceTarget("Old", "X", "@one")})
+	group.stale = w.group.View()
+	w.group.Must(fsm.Link{From: "a.x", Remote: iceTarget("Old", "X", "@two"), Replace: true})
+	got := w.withToken(t, "root", `POST /v1/links {"from":"a.x","to":"Old/X","cost":7,"replace":true}`)
+	if l := w.group.View().Graph.Topic("a.x").Links[0]; l.Cost != 7 || icelink.Address(l.Remote) != "@ two" {
+		t.Errorf("got %s and the link %+v", got, l)
+	}
+}
