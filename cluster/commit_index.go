@@ -8,7 +8,6 @@ import (
 	"floe/cluster/internal/storage"
 	"floe/cluster/wake"
 	"floe/fsm"
-	"floe/topics"
 )
 
 // This file stores the applied index as the commit index, so that a node that restarts without a leader serves the same
@@ -47,26 +46,11 @@ func (n *Node) saveCriticalChange(next *fsm.View) {
 // a receiver will not get, by granting access that was withdrawn, or by sending route tables in standby.
 func isCritical(old, next *fsm.View) bool {
 	durable := func(p fsm.Policy) bool { return p.Durable }
-	receivers := old.Graph != next.Graph && slices.ContainsFunc(next.Policies, durable) && affectsDurableEvents(old, next)
+	receivers := old.Graph != next.Graph && slices.ContainsFunc(next.Policies, durable) &&
+		next.AffectsDurableEvents(old, time.Now().UnixNano())
 	access := old.Grants != next.Grants || !sameSlice(old.Tokens, next.Tokens)
 	return receivers || access || !sameSlice(old.Policies, next.Policies) ||
 		old.Distribution.Standby != next.Distribution.Standby
-}
-
-// affectsDurableEvents reports whether a topic that may have durable events has changed, or any link has. A link from an
-// ordinary topic may lead to a durable one.
-func affectsDurableEvents(old, next *fsm.View) (affects bool) {
-	now := time.Now().UnixNano()
-	hasLinks := func(t *topics.Topic) bool { return t != nil && len(t.Links) > 0 }
-	next.Graph.Compare(old.Graph, func(id topics.ID) {
-		for _, g := range []*topics.Graph{old.Graph, next.Graph} { // a destroyed topic has its name only in the old one
-			if name, found := g.Name(id); found && !affects {
-				was, is := next.Graph.Difference(old.Graph, name)
-				affects = next.MayHaveDurableEvents(name, now) || hasLinks(was) || hasLinks(is)
-			}
-		}
-	})
-	return affects
 }
 
 func markCommitted(disk *storage.Disk, index uint64) {

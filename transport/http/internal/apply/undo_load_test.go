@@ -79,6 +79,10 @@ func TestDrawnLoadAndItsUndoFileGiveTheOldDigest(t *testing.T) {
 			}
 			inverse.Blocks = file.routes
 			files++
+			load.If = fsm.AtVersion(before.Routes.Version + 1)
+			if err := OfferUndo(before, load, "ask", nil); err != nil {
+				t.Errorf("seed %d: a load that will be refused: %v", seed, err)
+			}
 		}
 		undone := simulate(s.after, fsm.ChangeRoutes{Blocks: inverse.Blocks}).after
 		if undone.Routes.Loaded.Digest() != before.Routes.Loaded.Digest() {
