@@ -1,4 +1,5 @@
-// Package age checks that nodes do not grow while topics, clients and members come and go. scripts/soak age runs it.
+// Package age checks that nodes and the Go client do not grow while topics, clients, workers and members come and go.
+// scripts/soak age runs it.
 //
 // To test the check itself, run git apply scripts/e2e/age/testdata/leak.patch; the step must then fail. To see what grew:
 //
@@ -7,6 +8,7 @@ package age
 
 import (
 	"flag"
+	"log"
 	"os"
 	"path/filepath"
 	"testing"
@@ -34,7 +36,13 @@ const (
 	overtime = 20 * time.Minute
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
+func TestMain(m *testing.M) {
+	if os.Getenv(goClientEnv) == "" {
+		harness.Main(m)
+	} else if err := serveGoClient(os.Stdin, os.Stdout); err != nil {
+		log.Fatal(err)
+	}
+}
 
 func TestNodesDoNotGrowUnderChurn(t *testing.T) {
 	needs.Soak(t, "age")

@@ -34,6 +34,7 @@ func (s *site) churn(round int) {
 	s.churnTopic("t.durable.")
 	s.churnToken()
 	s.churnMEIDs()
+	s.churnJobs()
 	s.confirm(s.admin(), "t.out", s.other, "t.in")
 	switch round % 10 {
 	case 1:

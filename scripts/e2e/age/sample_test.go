@@ -19,7 +19,7 @@ import (
 	"floe/transport/http/client"
 )
 
-// sample holds the measures of one node before a round.
+// sample holds the measures of one node or Go client before a round.
 type sample struct {
 	Time   time.Time
 	Round  int
@@ -36,7 +36,7 @@ func readSamples(t *testing.T, path string) (all []sample) {
 	return all
 }
 
-// writeSamples samples each node. It keeps the profiles and metrics of the last sample of the warm-up, and of the run.
+// writeSamples samples each node and the Go client. It keeps the profiles and metrics of the last sample of the warm-up, and of the run.
 func (s *site) writeSamples(to io.Writer, round int) {
 	phase := "end"
 	if round <= warmUpRounds {
@@ -70,6 +70,8 @@ func (s *site) writeSamples(to io.Writer, round int) {
 		}
 		check(s.t, json.NewEncoder(to).Encode(sample{Time: time.Now(), Round: round, Node: name, Values: values}))
 	}
+	ofClient := sample{Time: time.Now(), Round: round, Node: s.name + goClientSuffix, Values: s.goClient.sample()}
+	check(s.t, json.NewEncoder(to).Encode(ofClient))
 }
 
 // download requests a path, with each of the options set to 1.

@@ -34,10 +34,11 @@ type site struct {
 	token string
 
 	// These clients stay, so that a leak within one connection shows too.
-	admins []*client.Client // one for each node
-	nats   *nats.Conn
-	events *nats.Subscription // to all topics
-	sender *rmrapp.App
+	admins   []*client.Client // one for each node
+	nats     *nats.Conn
+	events   *nats.Subscription // to all topics
+	sender   *rmrapp.App
+	goClient *goClient
 
 	// These are replaced from time to time.
 	member *floetest.Node
@@ -63,7 +64,9 @@ func startSite(t *testing.T, name string, size int) *site {
 	root, err := first.Client(floetest.Patience).AddToken(t.Context(), api.NewToken{Name: "root", Role: "cluster"})
 	check(t, err)
 	s.token = root.Secret
+	var addresses []string
 	for _, n := range s.Nodes {
+		addresses = append(addresses, n.HTTP())
 		n.TokenFile = harness.TempFile(t, s.token)
 		s.admins = append(s.admins, n.Client(attemptTime))
 	}
@@ -74,6 +77,8 @@ func startSite(t *testing.T, name string, size int) *site {
 	for _, topic := range []string{"t.plain.stays", "t.durable.stays", "t.out", "t.in"} {
 		s.create(topic)
 	}
+	s.declareJobs()
+	s.goClient = startGoClient(t, goClientConfig{Addresses: addresses, Token: s.token})
 
 	s.nats = s.connectNATS(s.token)
 	t.Cleanup(s.nats.Close)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -22,6 +23,9 @@ var tolerances = map[string]float64{
 	"raft.db":     3 << 20,
 	"other files": 512 << 10,
 }
+
+// goClientMeasures are the measures that a Go client has too.
+var goClientMeasures = []string{"heap", "objects", "goroutines", "descriptors"}
 
 // trend has the floor of one measure in each third of the samples after the warm-up. A saw tooth returns to its floor,
 // whereas a leak lifts it.
@@ -60,6 +64,9 @@ func judge(samples []sample) ([]trend, error) {
 	var trends []trend
 	for _, measure := range slices.Sorted(maps.Keys(tolerances)) {
 		for _, node := range slices.Sorted(maps.Keys(byNode)) {
+			if strings.HasSuffix(node, goClientSuffix) && !slices.Contains(goClientMeasures, measure) {
+				continue
+			}
 			var values []float64
 			for _, s := range byNode[node] {
 				values = append(values, s.Values[measure])
@@ -129,6 +136,23 @@ func TestJudgeRefusesIncompleteSamples(t *testing.T) {
 	for name, samples := range map[string][]sample{"none": nil, "too few": samplesOf(minRounds-1, flat), "no heap": withoutHeap} {
 		if _, err := judge(samples); err == nil {
 			t.Errorf("%s: got a verdict", name)
+		}
+	}
+}
+
+func TestJudgeFindsALeakInAGoClient(t *testing.T) {
+	var samples []sample
+	for round := 0; round <= minRounds; round += roundsPerSample {
+		values := map[string]float64{"heap": float64(1<<20 + 500*round), "objects": 5000, "goroutines": 5, "descriptors": 9}
+		samples = append(samples, sample{Round: round, Node: "west" + goClientSuffix, Values: values})
+	}
+	trends, err := judge(samples)
+	if err != nil || len(trends) != len(goClientMeasures) {
+		t.Fatalf("got %v, %v", trends, err)
+	}
+	for _, trend := range trends {
+		if trend.grows() != (trend.measure == "heap") {
+			t.Errorf("grows is %v for %v", trend.grows(), trend)
 		}
 	}
 }
