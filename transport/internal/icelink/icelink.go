@@ -121,18 +121,27 @@ func Expressible(r *topics.Remote) bool {
 	return parsesAgain(Address(r))
 }
 
-// Template returns an address with the placeholders HOST and PORT that is encrypted if the target is.
+// Template returns an address with the placeholders HOST and PORT. It is encrypted if the target is, and uses WebSocket
+// if all of the target's endpoints do.
 func Template(r *topics.Remote) string {
 	p := Proxy(r)
 	protocol := "tcp"
-	if p.Secure {
-		protocol = "-s:ssl"
-	} else if len(p.Endpoints) > 0 && !slices.ContainsFunc(p.Endpoints, isPlaintext) {
+	switch {
+	case hasOnly(p, proto.EndpointWSS):
+		protocol = "wss"
+	case p.Secure, hasOnly(p, proto.EndpointSSL, proto.EndpointWSS):
 		protocol = "ssl"
+	case hasOnly(p, proto.EndpointWS, proto.EndpointWSS):
+		protocol = "ws"
+	}
+	if p.Secure {
+		protocol = "-s:" + protocol
 	}
 	return protocol + " -h HOST -p PORT"
 }
 
-func isPlaintext(e proto.Endpoint) bool {
-	return e.Type != proto.EndpointSSL && e.Type != proto.EndpointWSS
+// hasOnly reports whether p has endpoints, and each is of one of the types.
+func hasOnly(p proto.Proxy, types ...proto.EndpointType) bool {
+	isOther := func(e proto.Endpoint) bool { return !slices.Contains(types, e.Type) }
+	return len(p.Endpoints) > 0 && !slices.ContainsFunc(p.Endpoints, isOther)
 }

@@ -31,7 +31,8 @@ instead of TO, events are routed as RMR messages of that type and subscription i
 With --at, TO is INSTANCE/TOPIC of an IceStorm or another Ice server, which must
 respond and have that topic. The address is its endpoints or @ADAPTER, after any
 proxy options: '-s:ssl -h HOST -p 10001'. With --replace, a link keeps its backlog,
-and its address unless --at is given. Its cost becomes COST, or 0 without one.`,
+and its cost becomes COST, or 0 without one. Without --at it keeps its address,
+unless a cluster is registered as INSTANCE: it then leads to that cluster.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("replace", false, "change the cost or address of an existing link atomically")
 				f.Var(flagvalue.Text(""), "at", "link to a topic of the Ice server at this `ADDRESS`")
