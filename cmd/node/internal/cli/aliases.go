@@ -3,6 +3,8 @@ package cli
 import (
 	"slices"
 	"strings"
+
+	"floe/cmd/node/internal/cli/command"
 )
 
 // listVerbs are the verbs with which users of similar tools request a list.
@@ -41,15 +43,30 @@ func expandAlias(args []string) []string {
 	if hasVerb && hasOwnMeaning(args) {
 		return args
 	}
+	if len(args) > 2 && args[0] == "meid" && args[1] == "show" && !strings.HasPrefix(args[2], "-") {
+		return append([]string{"meid", "owner"}, args[2:]...)
+	}
 	for _, a := range aliases {
 		if hasVerb && hasWord(a.nouns+" "+a.words, args[0]) {
 			return append(strings.Fields(a.path), args[2:]...)
 		}
-		if hasWord(a.words, args[0]) {
+		if hasWord(a.words, args[0]) && !namesSibling(a.path, args[1:]) {
 			return append(strings.Fields(a.path), args[1:]...)
 		}
 	}
 	return args
+}
+
+// namesSibling reports whether args begin with another subcommand of the parent of path, as in "groups add". Such a line
+// gets the hint for a mistyped parent.
+func namesSibling(path string, args []string) bool {
+	parent, _, hasParent := strings.Cut(path, " ")
+	if !hasParent || len(args) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(Commands(), func(c *command.Spec) bool {
+		return c.Parent == parent && (c.Name == args[0] || isMeantBy(c, parent, args[0]))
+	})
 }
 
 // hasOwnMeaning reports whether the second word is a subcommand, as in "cert show", or a topic of "topics --wide".
