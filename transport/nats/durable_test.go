@@ -23,9 +23,10 @@ import (
 // durableNode is a node with a spool and with queue groups. Its Ice subscribers and links take no events.
 type durableNode struct {
 	*node
-	native  *native.Native
-	spool   string
-	removed atomic.Bool
+	othersAreFull atomic.Bool
+	native        *native.Native
+	spool         string
+	removed       atomic.Bool
 }
 
 func (n *durableNode) Subscriber(r *delivery.Receiver, t *topics.Topic, s *topics.Subscription) delivery.Sender {
@@ -58,7 +59,8 @@ func startDurable(t *testing.T, spoolBytes int64) *durableNode {
 		cancel()
 		running.Wait()
 	})
-	n.serve(Config{Node: "n1", Group: n, Native: n.native, Removed: n.removed.Load})
+	n.serve(Config{Node: "n1", Group: n, Native: n.native, Removed: n.removed.Load,
+		RoomElsewhere: func(context.Context) bool { return !n.othersAreFull.Load() }})
 	return n
 }
 

@@ -2,6 +2,7 @@ package nats
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"slices"
 	"time"
@@ -27,14 +28,18 @@ func (c *conn) publishForReceipt(subject []byte, m *native.Msg) {
 	c.receiptsDue = append(c.receiptsDue, receipt{subject, m.Reply})
 }
 
-// moveAfter is the age from which a connection is closed for a bad disk. It limits the reconnects while all disks are full.
+// moveAfter is the age from which a connection is closed for a bad disk. It limits the reconnects of a client that
+// comes back.
 const moveAfter = 10 * time.Second
 
-// movePublisher closes the connection after the disk has refused one of its requests, so that the client uses another node.
-// A subscriber or a worker stays: with all disks full, it would keep losing the events that free the space.
+// movePublisher closes the connection after the disk has refused one of its requests, if another node has room. A
+// subscriber or a worker stays, because it would lose the events that free the space.
 func (c *conn) movePublisher() {
 	s := c.server
 	if time.Since(c.Info().Since) < moveAfter || !c.client.AwaitsOnlyReplies() || len(s.connectURLs(s.config.Group.View())) == 0 {
+		return
+	}
+	if s.config.RoomElsewhere == nil || !s.config.RoomElsewhere(context.Background()) {
 		return
 	}
 	s.gate.Warn("the disk refuses durable events, so a publisher is sent to another node", "peer", c.tcp.RemoteAddr())

@@ -256,18 +256,21 @@ func TestOnlyAPublisherIsSentAwayFromABadDisk(t *testing.T) {
 	for name, c := range map[string]struct {
 		before               string
 		young, alone, unread bool // unread: the topic has no receiver
+		othersAreFull        bool
 		holdsJob, closed     bool
 	}{
-		"a publisher":       {closed: true},
-		"a new connection":  {young: true},
-		"no other node":     {alone: true},
-		"another refusal":   {unread: true},
-		"a subscriber":      {before: "SUB news 2|"},
-		"an inbox observer": {before: "SUB _INBOX.*.x 2|"},
-		"a draining worker": {before: "SUB a w 2|UNSUB 2 1|", holdsJob: true},
+		"a publisher":        {closed: true},
+		"a new connection":   {young: true},
+		"no other node":      {alone: true},
+		"all disks are full": {othersAreFull: true},
+		"another refusal":    {unread: true},
+		"a subscriber":       {before: "SUB news 2|"},
+		"an inbox observer":  {before: "SUB _INBOX.*.x 2|"},
+		"a draining worker":  {before: "SUB a w 2|UNSUB 2 1|", holdsJob: true},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			n := startDurable(t, 1<<20)
+			n.othersAreFull.Store(c.othersAreFull)
 			n.declare(withReceipts("a"))
 			n.declare(withReceipts("b"))
 			n.do(fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "unread"}, fsm.SetPolicy{Policy: withReceipts("unread")}}})

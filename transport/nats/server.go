@@ -78,6 +78,9 @@ type Config struct {
 	HideAddresses bool
 	// Certificates has the CAs that must keep vouching for the certificates of open connections.
 	Certificates *certs.Source
+	// RoomElsewhere reports whether another node can store durable events. Publishers are then sent away while this
+	// node's disk refuses theirs.
+	RoomElsewhere func(ctx context.Context) bool
 }
 
 // Server serves NATS clients. It is safe for concurrent use.

@@ -42,11 +42,12 @@ func TestPublishersLeaveANodeThatCannotTakeEvents(t *testing.T) {
 			},
 			unknown: 1,
 		},
-		"drained":    {strike: func(s *site) { s.first.Must("drain") }},
-		"left":       {strike: func(s *site) { s.first.Must("leave") }, unknown: 1},
-		"removed":    {strike: func(s *site) { s.Nodes[1].Must("remove", s.first.ID) }, unknown: 1},
-		"full disk":  {strike: func(s *site) { s.fillDisk(s.first) }, settings: settings{smallDisks: true}, unknown: 1},
-		"lost spool": {strike: (*site).loseSpool, unknown: 1},
+		"drained":        {strike: func(s *site) { s.first.Must("drain") }},
+		"left":           {strike: func(s *site) { s.first.Must("leave") }, unknown: 1},
+		"removed":        {strike: func(s *site) { s.Nodes[1].Must("remove", s.first.ID) }, unknown: 1},
+		"full disk":      {strike: func(s *site) { s.fillDisk(s.first) }, settings: settings{smallDisks: true}, unknown: 1},
+		"lost spool":     {strike: (*site).loseSpool, unknown: 1},
+		"two full disks": {strike: (*site).fillAllButSecond, settings: settings{smallDisks: true}, unknown: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := startSite(t, fault.settings)
@@ -73,6 +74,13 @@ func TestPublishersLeaveANodeThatCannotTakeEvents(t *testing.T) {
 			}
 		})
 	}
+}
+
+// fillAllButSecond spares n2, because the Ice publisher selects its endpoints in order, and would alternate between the
+// first two.
+func (s *site) fillAllButSecond() {
+	s.fillDisk(s.Nodes[2])
+	s.fillDisk(s.first)
 }
 
 // loseSpool puts a file in the place of n1's spool.

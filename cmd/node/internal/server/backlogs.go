@@ -8,11 +8,12 @@ import (
 	"floe/cmd/node/internal/server/discard"
 	"floe/cmd/node/internal/server/handover"
 	"floe/cmd/node/internal/server/peercall"
+	"floe/cmd/node/internal/server/roomsurvey"
 	"floe/topics"
 	"floe/transport/http/api"
 )
 
-// makeHandover creates the parts that move and count backlogs across nodes.
+// makeHandover creates the parts that move and count backlogs, and find room for events, across nodes.
 func (n *Node) makeHandover() error {
 	n.handover = handover.New(handover.Config{
 		Cluster: n.cluster, Store: n.hub, Standing: &n.standing, MayRejoin: n.cluster.MayRejoin, Room: n.backlogRoom,
@@ -27,6 +28,7 @@ func (n *Node) makeHandover() error {
 		HadBacklog: n.handover.HadBacklog,
 	}
 	n.counter.Serve()
+	n.room = roomsurvey.New(n.cluster, reportMethod)
 	return nil
 }
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"floe/cmd/node/internal/server/handover"
 	"floe/transport/certs"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
@@ -103,7 +102,7 @@ func (n *Node) makeIce() error {
 		Manager:          o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
 		Access: o.access, Certificates: n.iceTLS, Denied: n.denials.of("ice"), ManagerTakesEvents: shared,
 		Leader: n.cluster.Reign, AwaitQuorum: o.Hooks.AwaitQuorum,
-		Live: n.cluster.Alive, RoomElsewhere: handover.NewRoomSurvey(n.cluster).Elsewhere,
+		Live: n.cluster.Alive, RoomElsewhere: n.room.Elsewhere,
 		Server: serving, StrictQoS: o.IceService.Version.StrictQoS,
 		Log: n.log.Named("ice"),
 	})

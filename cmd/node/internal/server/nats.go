@@ -25,6 +25,7 @@ func (n *Node) makeNATS() error {
 		Node: n.cluster.ID(), Group: n.cluster, Native: n.native, Standing: &n.standing, Denied: n.denials.of("nats"),
 		MaxPayload: o.MessageSizeMax, SendTimeout: o.SendTimeout, Log: n.log.Named("nats"), Audit: n.audit,
 		MaxConnections: n.natsLimit(), MaxPerAddress: o.NATS.MaxPerAddress, HideAddresses: o.NATS.Published == "off",
+		RoomElsewhere: n.room.Elsewhere,
 	}
 	if o.NATS.address() != "" {
 		config.Published = firstOrNone(n.sockets.published[nats.Listener])

@@ -19,6 +19,7 @@ import (
 	"floe/cmd/node/internal/server/directory"
 	"floe/cmd/node/internal/server/discard"
 	"floe/cmd/node/internal/server/handover"
+	"floe/cmd/node/internal/server/roomsurvey"
 	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/federation"
@@ -59,6 +60,7 @@ type Node struct {
 	budget      *delivery.Budget
 	hub         *delivery.Hub
 	handover    *handover.Service
+	room        *roomsurvey.Survey
 	counter     *discard.Counter
 	presence    *presence.Watch
 	keeper      *credentials.Keeper
