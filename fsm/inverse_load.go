@@ -73,8 +73,11 @@ func routesByKey(was *routing.Table, blocks []RouteBlock) (list []keyedRecords, 
 		}
 	}
 	slices.SortFunc(list, func(a, b keyedRecords) int {
-		if a.key != b.key {
-			return a.key.Compare(b.key)
+		switch { // Key.Compare takes twice as long
+		case a.key.MType != b.key.MType:
+			return cmp.Compare(a.key.MType, b.key.MType)
+		case a.key.SubID != b.key.SubID:
+			return cmp.Compare(a.key.SubID, b.key.SubID)
 		}
 		return a.place - b.place
 	})
@@ -117,9 +120,10 @@ func outcomes(was *routing.Table, blocks []RouteBlock) ([]keyedRecords, error) {
 }
 
 func (b *inverseBuilder) addRoutes(was *routing.Table, keys []keyedRecords) {
-	removals := make([]RouteRecord, 0, len(keys))
+	removals := make([]RouteRecord, 0, len(keys)+min(len(keys), was.Len())) // with room for restored
 	var restored []RouteRecord
 	var leftOfRestored []string
+	b.Left = make([]string, 0, len(keys))
 	for _, k := range keys {
 		change := RouteChange{Was: recordsOf(was.Entries(k.key)), Is: k.records}
 		if slices.EqualFunc(change.Was, change.Is, RouteRecord.Equal) {

@@ -22,7 +22,7 @@ func (s State) AppendText(b []byte) []byte {
 
 // String formats the entry as a route table record.
 func (e *Entry) String() string {
-	b := appendRecord(nil, e, e.ByMEID, e.Groups)
+	b := appendRecord(make([]byte, 0, 256), e, e.ByMEID, e.Groups) // on the stack
 	return string(b[:len(b)-1])
 }
 
