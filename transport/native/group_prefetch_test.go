@@ -1,6 +1,7 @@
 package native
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -192,5 +193,21 @@ func TestWorkerThatStaysInItsGroupKeepsItsPlace(t *testing.T) {
 		time.Sleep(time.Second)
 		c.wantReceived(2)
 		c.want(0, 1, 0)
+	})
+}
+
+func TestWorkerThatLeavesFreesNoPlaceOfAnotherOnItsConnection(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := startGroupCluster(t, 1, 0)
+		c.setPrefetch(1)
+		both := connect(t, c.nodes[0].Native, "orders billing", "orders billing")
+		c.publish(0, "e", 5)
+		both.receive(2)
+		both.Unsubscribe("0", 0)
+		both.Flush()
+		time.Sleep(time.Second)
+		if more := both.Take(nil, math.MaxUint64); len(more) > 0 {
+			t.Errorf("the remaining worker got %d more events beside its own", len(more))
+		}
 	})
 }

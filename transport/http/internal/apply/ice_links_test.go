@@ -9,6 +9,7 @@ import (
 
 	"floe/scripts/floetest/apitest"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/apply"
 )
 
 func TestExportRepeatsTheAddressesOfLinks(t *testing.T) {
@@ -135,5 +136,16 @@ func TestUndoAcceptsAFileThatRecordsOnlyTheCost(t *testing.T) {
 		if got := w.group.View().Graph.Topic("A").Links[0].Cost; got != want {
 			t.Errorf("the undo of the cost %s gives %d, want %d", later, got, want)
 		}
+	}
+}
+
+func TestCheckRequiresTheTopicOfAClusterButNotThatOfAnAddress(t *testing.T) {
+	files := apitest.Files("g", "create A; link A west/X; link A Old/X --at @one; link A B")
+	summary, err := apply.Check(files, func(err error) *api.Error { return &api.Error{Message: err.Error()} })
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([]string{"west/X", "B"}, summary.Required); diff != "" {
+		t.Errorf("required topics (-want +got):\n%s", diff)
 	}
 }
