@@ -28,6 +28,7 @@ type pollingOpener struct {
 type pollingSender struct {
 	flushDelay time.Duration
 	note       *atomic.Value
+	small      bool // the subscriber has that name
 }
 
 func (pollingSender) Ready(*Burst)                {}
@@ -45,7 +46,7 @@ func (s pollingSender) CrashNote() []byte {
 
 func (o *pollingOpener) Subscriber(r *Receiver, t *topics.Topic, s *topics.Subscription) Sender {
 	o.receivers.Store(t.Name+"/"+s.Identity.Name, r)
-	return pollingSender{o.flushDelay, &o.note}
+	return pollingSender{o.flushDelay, &o.note, s.Identity.Name == "small"}
 }
 
 func (o *pollingOpener) Link(r *Receiver, t *topics.Topic, l *topics.Link) Sender {

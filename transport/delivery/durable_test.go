@@ -20,7 +20,12 @@ func (g *fakeGroup) setPolicy(p fsm.Policy) {
 	g.Commit(fsm.SetPolicy{Policy: p})
 }
 
-func (pollingSender) MaxTail() int { return 100_000 }
+func (s pollingSender) MaxTail() int {
+	if s.small {
+		return 1000
+	}
+	return 100_000
+}
 
 // durableRun is a process whose topic "a" is durable, and has the subscriber "s".
 type durableRun struct {

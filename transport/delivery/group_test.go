@@ -151,11 +151,11 @@ func TestStoreRefusesAnEventThatReachesNoDurableReceiver(t *testing.T) {
 func TestStoreReportsAnEventThatIsTooLargeForAnOrdinaryReceiver(t *testing.T) {
 	withDurableTopic(t, func(t *testing.T, run *durableRun) {
 		run.g.create("ordinary")
-		run.g.subscribe("ordinary", "s")
+		run.g.subscribe("ordinary", "small")
 		run.g.link("a", "ordinary", 0)
 		var b Burst
 		a := run.Topic("a")
-		a.StoreVia(numberedEvent(0, 100_000), &b, noSink{})
+		a.StoreVia(numberedEvent(0, 1000), &b, noSink{})
 		_, err := b.Accepted(true)
 		refused := a.hub.budget.health.allRefusals.Load()
 		if !errors.Is(err, ErrTooLarge) || refused != 1 || run.Total().Offered != 0 {
