@@ -9,9 +9,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
+	"floe/cluster/wake"
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 )
@@ -46,7 +48,7 @@ func TestPublishersLeaveANodeThatCannotTakeEvents(t *testing.T) {
 		"left":           {strike: func(s *site) { s.first.Must("leave") }, unknown: 1},
 		"removed":        {strike: func(s *site) { s.Nodes[1].Must("remove", s.first.ID) }, unknown: 1},
 		"full disk":      {strike: func(s *site) { s.fillDisk(s.first) }, settings: settings{smallDisks: true}, unknown: 1},
-		"lost spool":     {strike: (*site).loseSpool, unknown: 1},
+		"lost spool":     {strike: func(s *site) { s.loseSpool(s.first) }, unknown: 1},
 		"two full disks": {strike: (*site).fillAllButSecond, settings: settings{smallDisks: true}, unknown: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -83,12 +85,70 @@ func (s *site) fillAllButSecond() {
 	s.fillDisk(s.first)
 }
 
-// loseSpool puts a file in the place of n1's spool.
-func (s *site) loseSpool() {
-	spool := filepath.Join(s.first.Dir, "spool")
+// loseSpool puts a file in the place of a node's spool.
+func (s *site) loseSpool(n *floetest.Node) {
+	spool := filepath.Join(n.Dir, "spool")
 	floetest.Eventually(s.t, floetest.Patience, func() error { // the node may create the directory again in between
 		return errors.Join(os.RemoveAll(spool), os.WriteFile(spool, nil, 0o600))
 	})
+}
+
+func TestPublishersFindTheLastHealthyDiskWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, settings{smallDisks: true})
+	healthy := s.Nodes[1]
+	w := s.startWorker(healthy)
+	s.fillAllButSecond()
+	s.awaitLostQuorum(healthy)
+	all := s.startPublishers()
+	w.awaitOneOrigin(all)
+	for _, p := range all {
+		p.stop()
+		w.awaitConfirmed(p)
+		_, failures := p.results()
+		if len(failures) > 2 && p.topic != "nats" {
+			t.Errorf("%s failed %d times: %q", p.topic, len(failures), failures)
+		}
+	}
+}
+
+func (s *site) awaitLostQuorum(at *floetest.Node) {
+	floetest.Eventually(s.t, floetest.Patience, func() error {
+		out := at.Floe("topics", "--timeout", "1s")
+		if out.Exit == 0 {
+			return errors.New("the cluster still serves reads")
+		}
+		return nil
+	})
+}
+
+func TestPublisherStaysWhileTheOtherNodesDrainOrFail(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, settings{})
+	drained, failing := s.Nodes[1], s.Nodes[2]
+	drained.Must("drain")
+	for _, n := range []*floetest.Node{failing, s.first} {
+		s.loseSpool(n)
+		floetest.Eventually(t, floetest.Patience, func() error {
+			out := n.Floe("pub", "pub", "1")
+			if !strings.Contains(out.Stderr, notAccepted) {
+				return fmt.Errorf("%s does not refuse events: %s", n.ID, out.Stderr)
+			}
+			return nil
+		})
+	}
+	conn := s.connect(s.first)
+	movable := time.Now().Add(moveAfter)
+	for late := 0; late < enough; {
+		if time.Now().After(movable) {
+			late++
+		}
+		_, err := conn.Request("nats", []byte("1"), floetest.Patience/4)
+		if !errors.Is(err, nats.ErrNoResponders) || conn.Stats().Reconnects > 0 {
+			t.Fatalf("got %v after %d reconnects, want a refusal on the same connection", err, conn.Stats().Reconnects)
+		}
+		wake.After(t.Context(), pace)
+	}
 }
 
 func TestWithAllDisksFullPublishersAreRefusedAndWorkersEmptyTheBacklog(t *testing.T) {

@@ -26,6 +26,7 @@ import (
 const (
 	pace         = 200 * time.Millisecond // between a publisher's events
 	pingInterval = 3 * time.Second
+	moveAfter    = 10 * time.Second // the age from which a node closes a NATS connection
 	notAccepted  = "a durable topic cannot accept the event"
 )
 

@@ -59,6 +59,7 @@ func (n *Node) report() api.NodeReport {
 	for _, l := range listeners {
 		r.Connections[l.Name] = l.Connections
 	}
+	r.Draining = n.cluster.Draining()
 	r.Queues = n.queues()
 	r.Peers = metrics.BusiestPeers(listeners)
 	r.Events, r.Messages = eventCounts(n.hub.Total(), n.native.Stats()), messageCounts(n.relay.Stats().Total)

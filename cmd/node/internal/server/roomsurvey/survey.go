@@ -7,6 +7,8 @@ package roomsurvey
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -38,7 +40,7 @@ func New(peers peercall.Peers, reports Reports) *Survey {
 	return &Survey{peers: peers, reports: reports}
 }
 
-// Elsewhere reports whether another voter has room in its spool. Ice proxies list no other non-voter.
+// Elsewhere reports whether another voter can take publishers and their events. Ice proxies list no other non-voter.
 func (s *Survey) Elsewhere(ctx context.Context) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,7 +58,7 @@ func (s *Survey) Elsewhere(ctx context.Context) bool {
 	s.found = false
 	noRequest := func(string) peercall.None { return peercall.None{} }
 	s.reports.Each(ctx, s.peers, voters, noRequest, func(_ string, report api.NodeReport) {
-		if hasRoom(report.Queues) {
+		if !report.Draining && hasRoom(report.Queues) && !slices.ContainsFunc(report.Problems, isSpoolFailure) {
 			s.found = true
 			cancel()
 		}
@@ -67,3 +69,6 @@ func (s *Survey) Elsewhere(ctx context.Context) bool {
 
 // hasRoom reports whether an eighth of a spool is free. With less, its node would soon send the publisher back.
 func hasRoom(q *api.Queues) bool { return q != nil && q.SpoolBytes < q.SpoolLimit/8*7 }
+
+// isSpoolFailure goes by the text, because the problem's code also stands for any refused publish.
+func isSpoolFailure(problem string) bool { return strings.HasPrefix(problem, "the spool is failing") }

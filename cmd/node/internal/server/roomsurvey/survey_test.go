@@ -20,8 +20,9 @@ var (
 
 // member is a node as the surveying one sees it.
 type member struct {
-	queues                 *api.Queues
-	nonVoter, down, frozen bool
+	queues                           *api.Queues
+	problem                          string
+	nonVoter, down, frozen, draining bool
 }
 
 // members implements peercall.Peers for the node "self".
@@ -44,7 +45,7 @@ func (m members) Call(ctx context.Context, node, _ string, _ []byte) ([]byte, er
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	return json.Marshal(api.NodeReport{Queues: m[node].queues})
+	return json.Marshal(api.NodeReport{Queues: m[node].queues, Draining: m[node].draining, Problems: []string{m[node].problem}})
 }
 
 func TestSurveyFindsOnlyAnotherLiveVoterWithRoom(t *testing.T) {
@@ -59,6 +60,9 @@ func TestSurveyFindsOnlyAnotherLiveVoterWithRoom(t *testing.T) {
 		"this node":             {all: members{"self": {queues: roomy}}},
 		"a non-voter":           {all: members{"a": {queues: roomy, nonVoter: true}}},
 		"a voter that is down":  {all: members{"a": {queues: roomy, down: true}}},
+		"a draining voter":      {all: members{"a": {queues: roomy, draining: true}}},
+		"a failing spool":       {all: members{"a": {queues: roomy, problem: "the spool is failing, so backlogs are limited to memory"}}},
+		"another problem":       {all: members{"a": {queues: roomy, problem: "1 publish was refused"}}, found: true},
 		"a nearly full spool":   {all: members{"a": {queues: tight}}},
 		"no spool":              {all: members{"a": {queues: off}}},
 		"no figures":            {all: members{"a": {}}},
