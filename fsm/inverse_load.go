@@ -73,11 +73,8 @@ func routesByKey(was *routing.Table, blocks []RouteBlock) (list []keyedRecords, 
 		}
 	}
 	slices.SortFunc(list, func(a, b keyedRecords) int {
-		switch { // Key.Compare takes twice as long
-		case a.key.MType != b.key.MType:
-			return cmp.Compare(a.key.MType, b.key.MType)
-		case a.key.SubID != b.key.SubID:
-			return cmp.Compare(a.key.SubID, b.key.SubID)
+		if a.key != b.key {
+			return a.key.Compare(b.key)
 		}
 		return a.place - b.place
 	})

@@ -43,7 +43,10 @@ func (k Key) String() string { return fmt.Sprintf("%d/%d", k.MType, k.SubID) }
 
 // Compare orders keys by type, then by subscription id.
 func (k Key) Compare(o Key) int {
-	return cmp.Or(cmp.Compare(k.MType, o.MType), cmp.Compare(k.SubID, o.SubID))
+	if k.MType != o.MType {
+		return cmp.Compare(k.MType, o.MType)
+	}
+	return cmp.Compare(k.SubID, o.SubID)
 }
 
 func (k Key) packed() uint64 { return uint64(uint32(k.MType))<<32 | uint64(uint32(k.SubID)) }
