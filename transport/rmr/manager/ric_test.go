@@ -117,6 +117,9 @@ func TestSubscriptionAwaitsE2TThatRequestedUnderAnotherName(t *testing.T) {
 		if took := timeSubscription(t, m, a) + timeSubscription(t, m, a); took != 0 {
 			t.Errorf("waited %v", took)
 		}
+		if got := m.Apps()[1]; got.Alias != a.ID() {
+			t.Errorf("status = %+v, want the alias %s", got, a.ID())
+		}
 	})
 }
 

@@ -281,6 +281,11 @@ func (s *session) step(in *inputs, ev event) []action {
 	case stopping:
 		s.onStop(in)
 	}
+
+	s.status.source = ackSource{}
+	if s.conn != nil {
+		s.status.source = s.conn.source
+	}
 	return s.actions
 }
 

@@ -38,6 +38,12 @@ type AppStatus struct {
 	// SentAt and AckedAt are the times of the last push and acknowledgement, or zero if this node has seen none.
 	SentAt  time.Time `json:"sent_at,omitzero"`
 	AckedAt time.Time `json:"acked_at,omitzero"`
+	// Source and SourceIP are the name and the IP address in the last acknowledgement on the current connection. Both
+	// have the control port.
+	Source   string `json:"source,omitempty"`
+	SourceIP string `json:"source_ip,omitempty"`
+	// Alias is the app that gets the tables in place of this listen-only app, because both lead to one process.
+	Alias string `json:"alias,omitempty"`
 }
 
 // status is a session's contribution to AppStatus.
@@ -47,6 +53,7 @@ type status struct {
 	sent, acked     uint64
 	sentAt, ackedAt time.Time
 	err             string
+	source          ackSource // see AppStatus.Source
 
 	mute           bool   // see AppStatus.Mute
 	alias          string // the app whose progress this listen-only app mirrors
@@ -97,6 +104,9 @@ func (a *AppStatus) merge(s status, now time.Time) {
 	a.VersionSent = max(s.sent, a.VersionAcked)
 	a.Connected, a.Error, a.SentAt, a.AckedAt = s.connected, s.err, s.sentAt, s.ackedAt
 	a.Mute = s.mute
+	a.Source = s.source.name
+	a.SourceIP = s.source.ip
+	a.Alias = s.alias
 	if s.address != "" {
 		a.Address = s.address
 	}

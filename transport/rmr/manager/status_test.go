@@ -7,6 +7,7 @@ import (
 	"floe/fsm"
 	"floe/routing/derive"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/rmrapp"
 )
 
 func TestProblemsNameEachUnreachableReceiverAsWithdrawnOrBlocking(t *testing.T) {
@@ -43,5 +44,27 @@ func TestWithdrawnAppIsOneProblem(t *testing.T) {
 		if got := append(Problems(g.View()), m.Problems()...); len(got) != 1 || !strings.Contains(got[0], "get no copies") {
 			t.Errorf("problems = %q, want only the withdrawal", got)
 		}
+	})
+}
+
+func TestStatusNamesWhoAcknowledgesOnlyWhileItIsConnected(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		m := serve(t, g)
+		a := start(t, "", func(c *rmrapp.Config) {
+			c.Name = "x"
+			c.Address = "10.0.0.5"
+			c.Control = "127.0.0.1:4591"
+		})
+
+		g.must(t, fsm.ChangeListeners{Add: []string{a.ControlAddress()}})
+		allCurrent(t, g, 1)
+		if got := m.AllApps(t.Context())[0]; got.Source != "x:4591" || got.SourceIP != "10.0.0.5:4591" {
+			t.Errorf("status = %+v, want the sources x:4591 and 10.0.0.5:4591", got)
+		}
+
+		a.Close()
+		eventually(t, "the status has no source", func() bool { return m.Apps()[0].Source == "" })
 	})
 }
