@@ -264,6 +264,7 @@ func (r *Receiver) resume() {
 	if r.failures.resume() {
 		r.notified = false
 		r.watchAbsence()
+		r.watchLink()
 	}
 	r.mu.Unlock()
 	r.wakeIfQueued()

@@ -60,6 +60,12 @@ type recaller interface {
 	Recall()
 }
 
+// rechecker is the [Sender] of a link that can find out without an event whether its outage is over.
+type rechecker interface {
+	// Recheck starts such a check. If it succeeds, the sender calls [Receiver.Done] for no events.
+	Recheck()
+}
+
 // handoverNoter is an [Opener] whose links need a note on each event that another node sends for them.
 type handoverNoter interface{ HandoverNote(cluster string) []byte }
 

@@ -168,6 +168,11 @@ func (a *addresses) ours(endpoints []proto.Endpoint) bool {
 	})
 }
 
+// allOurs reports whether each of the endpoints belongs to a node of this cluster.
+func (a *addresses) allOurs(endpoints []proto.Endpoint) bool {
+	return !slices.ContainsFunc(endpoints, func(e proto.Endpoint) bool { return !a.ofNodes[hostPort{e.Host, e.Port}] })
+}
+
 // callProxy returns a proxy with the cluster's endpoints for an object of the TopicManager adapter.
 func (f *Face) callProxy(v *fsm.View, name string) proto.Proxy {
 	return f.config.Manager.proxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, f.addressesIn(v).stream)

@@ -81,9 +81,21 @@ func (f *Face) FindTopic(ctx context.Context, target *proto.Proxy) (local bool, 
 	}
 	// The target may be this cluster under a host name or address that it does not advertise.
 	name, isLink := strings.CutSuffix(link.Identity.Name, linkSuffix)
-	back := isLink && link.Identity.Category == v.Graph.Instance() &&
-		(f.addressesIn(v).ours(link.Endpoints) || f.ownAdapter(link.AdapterID))
+	back := isLink && link.Identity.Category == v.Graph.Instance() && f.issued(ctx, &link)
 	return back && target.Identity.Name == topicPrefix+name && target.Identity.Category == v.Graph.Instance(), nil
+}
+
+// issued reports whether a proxy that a server has just returned comes from this cluster. One shared endpoint is no
+// proof, because two hosts can have the same private address.
+func (f *Face) issued(ctx context.Context, p *proto.Proxy) bool {
+	known := f.addressesIn(f.group.View())
+	if !known.ours(p.Endpoints) {
+		return f.ownAdapter(p.AdapterID)
+	}
+	if known.allOurs(p.Endpoints) {
+		return true
+	}
+	return f.addressesIn(f.fresh(ctx)).allOurs(p.Endpoints) // the proxy may name a member that has just joined
 }
 
 // ours reports whether p refers to an object of this cluster. It decides by the endpoints, by the adapter id or, if p

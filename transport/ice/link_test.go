@@ -180,3 +180,19 @@ func TestLinkToLocalNonTopicIsRejected(t *testing.T) {
 		}
 	})
 }
+
+func TestTargetIsLocalOnlyIfAllEndpointsOfItsLinkObjectAre(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		caller := new(stubCaller)
+		f := startFace(t, newGroup(t, "IceStorm", makeTopics("b")...), func(config *Config) { config.Caller = caller })
+		far := proto.Endpoint{Type: proto.EndpointTCP, Host: "far", Port: 9}
+		target := proto.NewProxy(obj("IceStorm", "topic.b"), far)
+
+		for want, published := range map[bool][]proto.Endpoint{true: f.own, false: {f.own[0], far}} {
+			*caller = result(proxyResult(proto.NewProxy(obj("IceStorm", "b.link"), published...)))
+			if local, err := f.FindTopic(t.Context(), &target); local != want || err != nil {
+				t.Errorf("link object at %v: local = %v, %v; want %v", published, local, err, want)
+			}
+		}
+	})
+}

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"net/netip"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -50,6 +51,8 @@ type Config struct {
 	LastReceiver func(ctx context.Context, cluster string) []string
 	// Entrances, if set, lets links reach the clusters that are behind a shared address. It needs PeerPorts.
 	Entrances Entrances
+	// Listeners are the bound addresses of this node's Ice listeners. A link to another Ice server avoids them.
+	Listeners []netip.AddrPort
 	// Origin names this node in events it forwards to other floe clusters.
 	Origin string
 	// ConnectTimeout is how long to wait for an endpoint before trying the next. A call or link fails after the last

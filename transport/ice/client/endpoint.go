@@ -68,8 +68,13 @@ func (s Selection) usable(p *proto.Proxy) ([]address, error) {
 		rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	}
 	if s.PreferSecure {
-		plain := slices.DeleteFunc(slices.Clone(list), address.secure)
-		list = append(slices.DeleteFunc(list, address.plain), plain...)
+		list = moveAllToEnd(list, address.plain)
 	}
 	return list, nil
+}
+
+// moveAllToEnd moves the addresses that match behind the others, and keeps the order within both parts.
+func moveAllToEnd(list []address, matches func(address) bool) []address {
+	last := slices.DeleteFunc(slices.Clone(list), func(a address) bool { return !matches(a) })
+	return append(slices.DeleteFunc(list, matches), last...)
 }

@@ -1,10 +1,6 @@
 package client
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"floe/topics"
@@ -54,7 +50,14 @@ type link struct {
 	unregistered time.Time
 	// missingSince is when the current series of ObjectNotExist replies began, or zero.
 	missingSince time.Time
-	lastContext  proto.Context // its memory is reused
+	// closedBy is the address that has closed the link's connection gracefully since the last accepted request.
+	closedBy address
+	// connectFailed is set from a failed attempt to connect until the next request.
+	connectFailed bool
+	// rechecking is set during a lookup that no event has caused. Such a lookup sets neither unregistered nor missingSince.
+	rechecking bool
+
+	lastContext proto.Context // its memory is reused
 }
 
 // Link returns the sender for a link that leaves the cluster.
@@ -103,104 +106,36 @@ func (s *link) Close() {
 	s.closeLocked()
 }
 
-// locateTopic wraps resolveIceStorm. It passes on ErrNotRegistered only after that has lasted for the send timeout,
-// because a locator also returns it for a server that is restarting.
-func (s *link) locateTopic(ctx context.Context) (route, error) {
-	r, err := s.resolveIceStorm(ctx)
+// Recheck ends the outage of a link without events, if it had failed to connect and now succeeds. A connection proves
+// nothing about a target that has refused events. A failure is not reported, so it never removes the link.
+func (s *link) Recheck() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !errors.Is(err, ErrNotRegistered) {
-		s.unregistered = time.Time{}
-		return r, err
+	if s.closed || s.connecting || !s.connectFailed {
+		return
 	}
-	if s.unregistered.IsZero() {
-		s.unregistered = time.Now()
-	}
-	if time.Since(s.unregistered) < s.client.config.SendTimeout {
-		err = rejectedError{errors.New(err.Error())}
-	}
-	return r, err
+
+	s.detach()
+	s.rechecking = true
+	s.connecting = s.client.start(s.recheck)
 }
 
-// resolveIceStorm calls getLinkProxy on a topic of an IceStorm. If the topic's proxy is encrypted, so is the route, unless
-// the target offers only plaintext for events.
-func (s *link) resolveIceStorm(ctx context.Context) (route, error) {
-	d := proto.NewDecoder(s.remote.Proxy, proto.Encoding11)
-	topic := d.Proxy()
-	if err := d.Err(); err != nil {
-		return route{}, fmt.Errorf("proxy of the linked topic: %w", err)
-	}
-	p, err := s.client.LinkProxy(ctx, &topic)
-	if err != nil {
-		return route{}, s.classifyLookup(err)
-	}
-	r, err := s.client.route(ctx, &p, 0, failFast)
-	if alwaysEncrypted(&topic) && slices.ContainsFunc(r.addresses, address.secure) {
-		r.addresses = slices.DeleteFunc(r.addresses, address.plain)
-	}
-	return r, err
-}
+func (s *link) recheck() {
+	_, _, err := s.find()
 
-// alwaysEncrypted reports whether p permits only ssl and wss connections.
-func alwaysEncrypted(p *proto.Proxy) bool {
-	if p.Secure {
-		return true
-	}
-	addresses, err := Selection{}.usable(p)
-	return err == nil && !slices.ContainsFunc(addresses, address.plain)
-}
-
-// classifyLookup wraps an error from getLinkProxy so that classOf can classify it.
-func (s *link) classifyLookup(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var answer *proto.NotExistError
-	if errors.As(err, &answer) && answer.Status == proto.StatusObjectNotExist {
-		return s.recordMissing(err)
+	s.rechecking = false
+	s.connecting = false
+	if s.closed {
+		return
 	}
-	s.missingSince = time.Time{}
-	if errors.As(err, &answer) || errors.As(err, new(*proto.UnknownError)) {
-		return rejectedError{err}
-	}
-	return err
-}
 
-// recordMissing records an ObjectNotExist reply. Such replies are final only once they have lasted for the discard
-// interval, because a server that has restarted may not have its topics yet. The caller holds mu.
-func (s *link) recordMissing(err error) error {
-	if s.missingSince.IsZero() {
-		s.missingSince = time.Now()
-	} else if time.Since(s.missingSince) >= s.client.config.DiscardInterval {
-		return fmt.Errorf("%w: %w", ErrGone, err)
-	}
-	return rejectedError{fmt.Errorf("its target is missing; create the topic there, or the link will be removed: %w", err)}
-}
-
-// LinkProxy calls getLinkProxy on topic. A null result is an error.
-func (c *Client) LinkProxy(ctx context.Context, topic *proto.Proxy) (proto.Proxy, error) {
-	r, err := c.Call(ctx, topic, "getLinkProxy", proto.ModeIdempotent, nil, nil)
 	if err == nil {
-		err = r.Err()
+		s.missingSince = time.Time{}
+		s.receiver.Done(0)
 	}
-	if err != nil {
-		return proto.Proxy{}, fmt.Errorf("getLinkProxy: %w", err)
+	if s.hasMore() {
+		s.schedule(nil)
 	}
-	p, err := proxyResult(&r)
-	if err == nil && p.IsNull() {
-		err = errors.New("the topic has no link proxy")
-	}
-	if err != nil {
-		return proto.Proxy{}, fmt.Errorf("getLinkProxy: %w", err)
-	}
-	return p, nil
-}
-
-// proxyResult reads a result that is a proxy.
-func proxyResult(r *proto.Reply) (proto.Proxy, error) {
-	d, err := proto.OpenEncapsulation(r.Encaps)
-	if err != nil {
-		return proto.Proxy{}, err
-	}
-	p := d.Proxy()
-	return p, d.Finish()
 }

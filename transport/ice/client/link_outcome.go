@@ -64,6 +64,7 @@ func (s *link) handleReply(a *attempt, r *proto.Reply, offered int, b *delivery.
 	case accepted:
 		s.learnFrom(a, offered)
 		s.missingSince = time.Time{}
+		s.closedBy = address{}
 		s.probation = max(0, s.probation-1)
 		s.receiver.Done(s.popRequest())
 	case r.Status <= proto.StatusOperationNotExist:
@@ -168,6 +169,9 @@ func (s *link) lost(c *conn, cause error) {
 	}
 	if errors.Is(cause, errReceiverDown) {
 		s.disownedBy = c.address
+	}
+	if errors.Is(cause, errPeerClosed) {
+		s.closedBy = c.address
 	}
 	s.conn, s.pipelined = nil, nil
 	pending := s.sent > 0

@@ -266,6 +266,7 @@ func (s *link) send(b *batch, r *request, limit int, repeated bool) {
 		s.wrote = false
 	}
 	s.sent++
+	s.connectFailed = false
 	s.last = b.conn.address
 	s.inBatches++
 	b.forwardRequest(b.conn.addPending(r.attempt), s.target, context)

@@ -42,6 +42,15 @@ type located struct {
 // maxLocated limits the cache, which is cleared when it is full.
 const maxLocated = 10_000
 
+// While a link waits for a query, it pings the locator; see fallsSilent.
+const (
+	locatorPingInterval = 500 * time.Millisecond
+	locatorPingTimeout  = 2 * time.Second
+)
+
+// errInactive means that the locator knows the server, and that it does not run.
+var errInactive = fmt.Errorf("%w: the locator returned none", ErrNoEndpoint)
+
 func newLocator(c *Client) *locator {
 	return &locator{client: c, cache: make(map[string]located)}
 }
@@ -52,15 +61,72 @@ func (l *locator) addresses(ctx context.Context, p *proto.Proxy, ttl time.Durati
 	if len(p.Endpoints) > 0 {
 		return l.client.config.Selection.usable(p)
 	}
-	key := locatorKey(p)
-	if endpoints, found := l.cached(key, ttl); found && l.reachable(ctx, p, endpoints) {
+	if endpoints := l.cachedIfReachable(ctx, p, ttl); endpoints != nil {
 		return l.client.config.Selection.usable(withEndpoints(p, endpoints))
 	}
 	endpoints, err := l.query(ctx, p, wait)
+	return l.accept(p, endpoints, err)
+}
+
+// currentAddresses is like addresses, but queries the locator first, because another server may have taken the cached
+// endpoints. While those are reachable, they stand in for a locator that is down or has lost its database.
+// fromLocator reports whether the locator has just named the addresses.
+func (l *locator) currentAddresses(ctx context.Context, p *proto.Proxy) (list []address, fromLocator bool, err error) {
+	if len(p.Endpoints) > 0 {
+		list, err = l.client.config.Selection.usable(p)
+		return list, false, err
+	}
+
+	queryCtx, endQuery := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		if l.fallsSilent(queryCtx) && l.cachedIfReachable(queryCtx, p, -1) != nil {
+			endQuery()
+		}
+	})
+	endpoints, err := l.query(queryCtx, p, failFast)
+	endQuery()
+	watching.Wait()
+
+	if err != nil && !errors.Is(err, errInactive) && ctx.Err() == nil {
+		if cached := l.cachedIfReachable(ctx, p, -1); cached != nil {
+			list, err = l.client.config.Selection.usable(withEndpoints(p, cached))
+			return list, false, err
+		}
+	}
+	list, err = l.accept(p, endpoints, err)
+	return list, err == nil, err
+}
+
+// fallsSilent pings the locator until ctx is done, and reports whether a ping got no reply. A slow query alone does not
+// show that the locator is down: IceGrid replies only after it has activated the server.
+func (l *locator) fallsSilent(ctx context.Context) bool {
+	for {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(locatorPingInterval):
+		}
+
+		limit, cancel := context.WithTimeout(ctx, locatorPingTimeout)
+		_, err := l.client.Call(limit, &l.client.config.Locator, "ice_ping", proto.ModeNonmutating, nil, nil)
+		cancel()
+		if err != nil {
+			return ctx.Err() == nil
+		}
+	}
+}
+
+// accept returns the addresses from a query's result. Any response replaces the cache entry, even one without endpoints.
+func (l *locator) accept(p *proto.Proxy, endpoints []proto.Endpoint, err error) ([]address, error) {
+	if errors.Is(err, errInactive) || errors.Is(err, ErrNotRegistered) {
+		l.forget(locatorKey(p))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("locate %s: %w", p.String(), err)
 	}
-	l.store(key, endpoints)
+
+	l.store(locatorKey(p), endpoints)
 	return l.client.config.Selection.usable(withEndpoints(p, endpoints))
 }
 
@@ -96,14 +162,28 @@ func (l *locator) store(key string, endpoints []proto.Endpoint) {
 	l.cache[key] = located{endpoints: endpoints, at: time.Now()}
 }
 
-// reachable reports whether any of the endpoints accepts a connection. The connection stays cached for the caller.
-func (l *locator) reachable(ctx context.Context, p *proto.Proxy, endpoints []proto.Endpoint) bool {
+func (l *locator) forget(key string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.cache, key)
+}
+
+// cachedIfReachable returns the cached endpoints of p if one of them accepts a connection, and otherwise nil. The
+// connection stays open for the caller.
+func (l *locator) cachedIfReachable(ctx context.Context, p *proto.Proxy, ttl time.Duration) []proto.Endpoint {
+	endpoints, found := l.cached(locatorKey(p), ttl)
+	if !found {
+		return nil
+	}
+
 	list, err := l.client.config.Selection.usable(withEndpoints(p, endpoints))
 	if err != nil {
-		return false
+		return nil
 	}
-	_, err = l.client.reach(ctx, list, failFast)
-	return err == nil
+	if _, err := l.client.reach(ctx, list, failFast); err != nil {
+		return nil
+	}
+	return endpoints
 }
 
 // query resolves p at the locator. An object may resolve to an adapter id, which takes a second lookup.
@@ -127,7 +207,7 @@ func (l *locator) query(ctx context.Context, p *proto.Proxy, wait waitPolicy) ([
 		found = next
 	}
 	if len(found.Endpoints) == 0 {
-		return nil, fmt.Errorf("%w: the locator returned none", ErrNoEndpoint)
+		return nil, errInactive
 	}
 	return found.Endpoints, nil
 }

@@ -23,6 +23,7 @@ var (
 	_ interface{ Recall() }                      = (*subscriber)(nil)
 	_ interface{ Recall() }                      = lanes(nil)
 	_ interface{ Recall() }                      = (*link)(nil)
+	_ interface{ Recheck() }                     = (*link)(nil)
 	_ interface{ NoteDoubts([]*delivery.Event) } = (*link)(nil)
 	_ interface{ HandoverNote(string) []byte }   = (*Client)(nil)
 )

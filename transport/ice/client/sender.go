@@ -86,7 +86,11 @@ func (s *sender) connect() {
 			err = fmt.Errorf("connection to %s closed immediately", conn.address.hostPort())
 		}
 	}
+	l, isLink := s.self.(*link)
 	if err != nil {
+		if isLink {
+			l.connectFailed = true
+		}
 		s.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
 		return
 	}
@@ -95,7 +99,7 @@ func (s *sender) connect() {
 		s.receiver.AwaitAcks(conn.unacked.refresh)
 	}
 	s.receiver.Address(conn.address.hostPort())
-	if l, isLink := s.self.(*link); isLink {
+	if isLink {
 		l.goFirst()
 	}
 	conn.enqueue(s.self, nil)

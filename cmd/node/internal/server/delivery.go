@@ -48,7 +48,7 @@ func (n *Node) makeDelivery() error {
 		Origin: n.cluster.ID(), Heartbeat: o.IceHeartbeat, RepliedElsewhere: n.repliedElsewhere, Confirm: askVoters(n.cluster),
 		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval, DiscardInterval: o.DiscardInterval,
 		MessageSizeMax: o.MessageSizeMax, Timeouts: o.IceService.Timeouts, Discovery: n.newDiscovery(),
-		LinkMessageSizeMax: o.LinkMessageSizeMax, QueueMemory: int(memory),
+		LinkMessageSizeMax: o.LinkMessageSizeMax, QueueMemory: int(memory), Listeners: n.sockets.iceAddresses(),
 	})
 	n.hub = delivery.New(delivery.Config{
 		Node: n.cluster.ID(), Group: n.cluster, Opener: openers{n.sender, n}, Confirm: askVoters(n.cluster), Messages: n.bridge.sendAsMessage,

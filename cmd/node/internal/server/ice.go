@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net"
 	"strings"
@@ -110,6 +111,14 @@ func (n *Node) makeIce() error {
 		return err
 	}
 	return n.respondToDiscovery()
+}
+
+// findIceTopic looks up the target of a new link at the endpoints that the link would call.
+func (n *Node) findIceTopic(ctx context.Context, target *proto.Proxy) (local bool, err error) {
+	if direct, err := n.sender.LinkTarget(ctx, target); err == nil { // or else it may name an adapter of this cluster
+		target = direct
+	}
+	return n.ice.FindTopic(ctx, target)
 }
 
 // newDiscovery creates the service's discovery plug-in, if it has one.

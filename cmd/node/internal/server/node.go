@@ -280,7 +280,7 @@ func (n *Node) makeHTTP() error {
 		Certificates: n.tls, Principals: principalsAPI{n.keeper, n.federation}, ListCertificates: n.keeper.List,
 		MemberCertificates: n.keeper.MemberCertificates,
 
-		OldManager: readRtmgr, ExportIceStorm: n.exportIceStorm, FindIceTopic: n.ice.FindTopic,
+		OldManager: readRtmgr, ExportIceStorm: n.exportIceStorm, FindIceTopic: n.findIceTopic,
 
 		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax, Redeliver: n.redeliver, Absence: n.absence,
 		StrictCost: n.options.IceService.Version.StrictCost,

@@ -231,6 +231,17 @@ func (s *sockets) addListening(name, at string) {
 	s.listening[name] = strings.TrimSpace(s.listening[name] + " " + at)
 }
 
+// iceAddresses returns the bound addresses of the Ice listeners.
+func (s *sockets) iceAddresses() []netip.AddrPort {
+	var bound []netip.AddrPort
+	for _, l := range s.ice {
+		if tcp, ok := l.Addr().(*net.TCPAddr); ok {
+			bound = append(bound, tcp.AddrPort())
+		}
+	}
+	return bound
+}
+
 // close closes the sockets of a node that will not serve them.
 func (s *sockets) close() {
 	for _, l := range s.ice {

@@ -1,0 +1,99 @@
+package client
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/memnet"
+	"floe/transport/delivery"
+	"floe/transport/ice/proto"
+)
+
+func TestLinkAvoidsThisNodeEvenWhileItsTargetIsDown(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		own, far := newServer(t), asTopic(newServer(t))
+		both := proxyTo(proto.Twoway, own.endpoint(), far.endpoint())
+		far.set(returns(both))
+		config := Config{Selection: Selection{Ordered: true}, Listeners: []netip.AddrPort{netip.MustParseAddrPort(own.address())}}
+		st := newFixture(t, config, delivery.Config{})
+		st.group.linkTo(remoteAt(both))
+		st.publish("a")
+		time.Sleep(time.Second)
+		wantEqual(t, far.events(), []string{"a"})
+
+		far.stop()
+		st.publish("b")
+		time.Sleep(time.Second)
+		wantEqual(t, own.executed(), []string(nil))
+	})
+}
+
+func TestWithoutOwnRemovesOnlyWhatReachesAListener(t *testing.T) {
+	for _, tt := range []struct {
+		listener, host string
+		removed        bool
+	}{
+		{"127.0.0.2:10000", "127.0.0.2", true},
+		{"127.0.0.2:10000", "127.0.0.3", false},
+		{"127.0.0.2:10001", "127.0.0.2", false},
+		{"127.0.0.1:10000", "localhost", true},
+		{"0.0.0.0:10000", "127.0.0.3", true},
+		{"0.0.0.0:10000", "::1", false},
+		{"0.0.0.0:10000", "203.0.113.1", false},
+		{"[::]:10000", "127.0.0.3", true},
+	} {
+		c := newClient(t, Config{Listeners: []netip.AddrPort{netip.MustParseAddrPort(tt.listener)}})
+		a := address{host: tt.host, port: 10000}
+		got := c.withoutOwn(t.Context(), []address{a, {host: tt.host, port: 9}})
+		if slices.Contains(got, a) == tt.removed {
+			t.Errorf("%+v: %v remain", tt, got)
+		}
+		if got := c.withoutOwn(t.Context(), []address{a, a}); len(got) != 2 {
+			t.Errorf("%+v: %v remain, although there is no other address", tt, got)
+		}
+	}
+}
+
+func TestLinkPrefersAnotherEndpointOnlyAfterAGracefulClose(t *testing.T) {
+	for name, tt := range map[string]struct {
+		end             action
+		otherIsDown     bool
+		atFirst, atNext []string
+	}{
+		"graceful close":  {end: closeGracefully, atNext: []string{"a", "b"}},
+		"no other server": {end: closeGracefully, otherIsDown: true, atFirst: []string{"a", "b"}},
+		"reset":           {end: crash, atFirst: []string{"a", "b"}},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			first, next := asTopic(newServer(t, once("forward", tt.end))), asTopic(newServer(t))
+			first.set(returns(proxyTo(proto.Twoway, first.endpoint(), next.endpoint())))
+			if tt.otherIsDown {
+				next.stop()
+			}
+			st := newFixture(t, Config{Selection: Selection{Ordered: true}}, delivery.Config{})
+			st.group.linkTo(remoteTopic(first.server))
+
+			for _, name := range []string{"a", "b"} {
+				st.publish(name)
+				time.Sleep(time.Second)
+			}
+			wantEqual(t, first.events(), tt.atFirst)
+			wantEqual(t, next.events(), tt.atNext)
+		})
+	}
+}
+
+func TestPreferOthersLeavesTheHostButNotPreferredEncryption(t *testing.T) {
+	closed := address{kind: proto.EndpointTCP, host: "n1", port: 1}
+	secure := address{kind: proto.EndpointSSL, host: "n1", port: 2}
+	other := address{kind: proto.EndpointTCP, host: "n2", port: 1}
+	for preferSecure, want := range map[bool][]address{false: {other, secure, closed}, true: {secure, other, closed}} {
+		s := &link{closedBy: closed}
+		s.client = newClient(t, Config{Selection: Selection{PreferSecure: preferSecure}})
+		if got := s.preferOthers([]address{closed, secure, other}); !slices.Equal(got, want) {
+			t.Errorf("PreferSecure %v: got %v, want %v", preferSecure, got, want)
+		}
+	}
+}
