@@ -19,6 +19,7 @@ import (
 // bridge links topics in both directions with the topics of the same name in an IceStorm, or removes those links.
 type bridge struct {
 	caller icestorm.Caller
+	storm  stormAddress
 	undo   bool
 	done   int // number of links created or removed
 }
@@ -46,6 +47,8 @@ func runBridge(ctx context.Context, s *command.Session, c *command.Call) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", theirs.Identity, err)
 	}
+	b.storm = newStormAddress(ctx, caller, &theirs)
+
 	names := c.Args[1:]
 	if len(names) == 0 {
 		names = slices.DeleteFunc(slices.Sorted(maps.Keys(here)), func(name string) bool {
@@ -137,28 +140,69 @@ func (b *bridge) topic(ctx context.Context, name string, here, there map[string]
 	if !found || !foundThere {
 		return fmt.Errorf("topic %q does not exist in both services", name)
 	}
-	if err := b.link(ctx, name, theirs, ours); err != nil { // IceStorm first, as it may have a conflicting link
+
+	floe := bridgeEnd{published: ours, called: ours, stored: ours}
+	storm := b.storm.end(theirs)
+	if err := b.link(ctx, name, &storm, &floe); err != nil { // IceStorm first, as it may have a conflicting link
 		return err
 	}
-	return b.link(ctx, name, ours, theirs)
+	return b.link(ctx, name, &floe, &storm)
 }
 
 // link creates or removes one link. It succeeds if the link is already in the desired state.
-func (b *bridge) link(ctx context.Context, name string, from, to proto.Proxy) error {
-	links, err := icestorm.Links(ctx, b.caller, from)
-	if err != nil {
-		return fmt.Errorf("topic %q at %s: %w", name, endpointsText(&from), err)
-	}
-	i := slices.IndexFunc(links, func(l proto.LinkInfo) bool { return l.Topic.Identity == to.Identity })
-	there := i >= 0 && shareEndpoint(&links[i].Topic, &to)
+func (b *bridge) link(ctx context.Context, name string, from, to *bridgeEnd) error {
+	exists, there, err := b.findLink(ctx, name, from, to)
 	switch {
+	case err != nil:
+		return err
 	case there != b.undo: // nothing to change
 		return nil
-	case i >= 0 && !there:
+	case exists && !there:
 		return fmt.Errorf("topic %q at %s cannot be linked both ways: its existing link to %s leads elsewhere",
-			name, endpointsText(&from), to.Identity)
+			name, endpointsText(&from.called), to.stored.Identity)
 	}
-	return b.change(ctx, name, &from, &to)
+
+	before := b.done
+	if err := b.change(ctx, name, &from.called, &to.stored); err != nil {
+		return err
+	}
+	if created := !b.undo && b.done > before; created {
+		return b.checkNewLink(ctx, name, from, to)
+	}
+	return nil
+}
+
+// findLink reports whether from has a link with the identity of to, and whether that link leads there. An endpoint that
+// both sides publish proves nothing.
+func (b *bridge) findLink(ctx context.Context, name string, from, to *bridgeEnd) (exists, there bool, err error) {
+	links, err := icestorm.Links(ctx, b.caller, from.called)
+	if err != nil {
+		return false, false, fmt.Errorf("topic %q at %s: %w", name, endpointsText(&from.called), err)
+	}
+	i := slices.IndexFunc(links, func(l proto.LinkInfo) bool { return l.Topic.Identity == to.stored.Identity })
+	if i < 0 {
+		return false, false, nil
+	}
+
+	there = slices.ContainsFunc(links[i].Topic.Endpoints, func(e proto.Endpoint) bool {
+		return hasEndpoint(&to.published, &e) && !hasEndpoint(&from.published, &e)
+	})
+	return true, there, nil
+}
+
+// checkNewLink removes a new link again if its source has taken the target for itself.
+func (b *bridge) checkNewLink(ctx context.Context, name string, from, to *bridgeEnd) error {
+	exists, there, err := b.findLink(ctx, name, from, to)
+	if !exists || there {
+		return err
+	}
+
+	remover := bridge{caller: b.caller, undo: true}
+	if err := remover.change(ctx, name, &from.called, &to.stored); err != nil {
+		return err
+	}
+	return fmt.Errorf("topic %q would be linked to itself at %s: give an address of IceStorm that only its host has, "+
+		"or set its PublishedEndpoints", name, endpointsText(&to.stored))
 }
 
 func (b *bridge) change(ctx context.Context, name string, from, to *proto.Proxy) error {
@@ -196,9 +240,11 @@ func (b *bridge) alreadyApplied(refused error) bool {
 }
 
 func shareEndpoint(a, b *proto.Proxy) bool {
-	return slices.ContainsFunc(a.Endpoints, func(e proto.Endpoint) bool {
-		return slices.ContainsFunc(b.Endpoints, func(o proto.Endpoint) bool { return hostPort(&e) == hostPort(&o) })
-	})
+	return slices.ContainsFunc(a.Endpoints, func(e proto.Endpoint) bool { return hasEndpoint(b, &e) })
+}
+
+func hasEndpoint(p *proto.Proxy, e *proto.Endpoint) bool {
+	return slices.ContainsFunc(p.Endpoints, func(o proto.Endpoint) bool { return hostPort(e) == hostPort(&o) })
 }
 
 func endpointsText(p *proto.Proxy) string {

@@ -68,7 +68,7 @@ func TestBridgeIgnoresAlreadyAppliedChange(t *testing.T) {
 		{true, there, proto.LinkExists("a"), true},
 	} {
 		b := &bridge{caller: staleService{c.links, c.refusal}, undo: c.undo}
-		if err := b.link(t.Context(), "a", to, to); (err != nil) != c.fails || b.done != 0 {
+		if err := b.link(t.Context(), "a", &bridgeEnd{}, &bridgeEnd{published: to, stored: to}); (err != nil) != c.fails || b.done != 0 {
 			t.Errorf("undo %v, %v: %v, %d done", c.undo, c.refusal, err, b.done)
 		}
 	}
