@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"floe/scripts/e2e/internal/harness"
@@ -24,6 +25,8 @@ const (
 	byFloeLink linkKind = "floe to floe by floe link"
 	byAdmin    linkKind = "floe to floe by icestormadmin"
 	toStorm    linkKind = "floe to IceStorm"
+	byGrid     linkKind = "floe to IceStorm through IceGrid"
+	byName     linkKind = "floe to IceStorm by host name"
 	fromStorm  linkKind = "IceStorm to floe"
 )
 
@@ -32,7 +35,8 @@ const (
 func TestEveryKindOfLinkWorksAfterEveryChange(t *testing.T) {
 	t.Parallel()
 	type kinds = []linkKind
-	all, fromFloe := kinds{byFloeLink, byAdmin, toStorm, fromStorm}, kinds{byFloeLink, byAdmin, toStorm}
+	fromFloe := kinds{byFloeLink, byAdmin, toStorm, byGrid, byName}
+	all := append(kinds{fromStorm}, fromFloe...)
 	for _, row := range []struct {
 		name   string
 		change func(*linkedSites)
@@ -45,12 +49,20 @@ func TestEveryKindOfLinkWorksAfterEveryChange(t *testing.T) {
 		{name: "far nodes are replaced", change: (*linkedSites).replaceFarNode,
 			byItself: kinds{byFloeLink, fromStorm}, byCommand: kinds{byAdmin}, quick: fromStorm},
 		{name: "far side moves", change: (*linkedSites).moveFar,
-			byItself: kinds{fromStorm}, byCommand: fromFloe, quick: toStorm},
+			byItself: kinds{fromStorm, byGrid, byName}, byCommand: kinds{byFloeLink, byAdmin, toStorm}, quick: toStorm},
+		{name: "a namesake takes the old address", change: (*linkedSites).yieldAddress,
+			byItself: kinds{fromStorm, byGrid, byName}},
+		{name: "a namesake takes the registered address", change: (*linkedSites).yieldRegisteredAddress, byItself: kinds{byFloeLink}},
+		{name: "a namesake takes the old address of an idle link", change: (*linkedSites).yieldAddressWhileIdle, byItself: kinds{byGrid}},
+		{name: "registry is down", change: (*linkedSites).stopRegistry, byItself: kinds{byGrid}},
+		{name: "registry is frozen", change: (*linkedSites).freezeRegistry, byItself: kinds{byGrid}},
+		{name: "registry is empty", change: (*linkedSites).emptyRegistry, byItself: kinds{byGrid}},
 		{name: "far side is restored", change: (*linkedSites).restoreFar,
-			byItself: kinds{byAdmin, toStorm, fromStorm}, byCommand: kinds{byFloeLink}},
+			byItself: kinds{byAdmin, toStorm, fromStorm, byGrid, byName}, byCommand: kinds{byFloeLink}},
 		{name: "near side is restored on an empty disk", change: (*linkedSites).restoreNear, byItself: all},
 		{name: "near side is restored while it runs", change: (*linkedSites).restoreRunningNear, byItself: fromFloe},
 		{name: "near side is rebuilt from its export", change: (*linkedSites).rebuildNear, byItself: fromFloe, quick: byAdmin},
+		{name: "backlog expires", change: (*linkedSites).expireBacklog, byItself: fromFloe},
 		{name: "cost changes", change: (*linkedSites).changeCost, byItself: all},
 		{name: "link is converted", change: (*linkedSites).convert, byItself: kinds{byAdmin}},
 	} {
@@ -91,6 +103,12 @@ func linkSites(t *testing.T, kind linkKind) *linkedSites {
 	case toStorm:
 		l.near = newFloeSite(t, "Near")
 		l.far = newStormSite(t, "Far")
+	case byGrid:
+		l.near = newFloeSite(t, "Near")
+		l.far = newGridSite(t, l.sender())
+	case byName:
+		l.near = newFloeSite(t, "Near")
+		l.far = newNamedSite(t, l.sender())
 	case fromStorm:
 		l.near = newStormSite(t, "Near")
 		l.far = newFloeSite(t, "Far")
@@ -107,10 +125,13 @@ func linkSites(t *testing.T, kind linkKind) *linkedSites {
 	if kind != fromStorm {
 		l.sender().Must("policy", "set", "A", "--durable")
 	}
-	if kind == byFloeLink {
+	switch kind {
+	case byFloeLink:
 		l.sender().Must("clusters", "add", "Far", l.farFloe().node.Peer())
 		l.sender().Must("link", "A", "Far/X", "5")
-	} else {
+	case byName:
+		l.sender().Must("link", "A", "Far/X", "5", "--at", harness.Endpoint("tcp", farName, floetest.IcePort))
+	default:
 		admin(t, l.nearAnd(l.far), "link Near/A Far/X 5")
 	}
 	return l
@@ -129,7 +150,7 @@ func (l *linkedSites) sender() *floetest.Node { return l.nearFloe().node }
 // nearAnd lets icestormadmin address the near side and another site.
 func (l *linkedSites) nearAnd(other linkSite) peers.Service {
 	s := l.near.service()
-	s.Properties = []string{"--IceStormAdmin.TopicManager.Other=" + other.service().Manager}
+	s.Properties = append(other.service().Properties, "--IceStormAdmin.TopicManager.Other="+other.service().Manager)
 	return s
 }
 
@@ -166,6 +187,76 @@ func (l *linkedSites) moveFar() {
 	l.far.start()
 }
 
+// yieldAddress moves the far side, and starts it only after the namesake has taken its address. A link to a fixed Ice
+// address cannot tell the two apart.
+func (l *linkedSites) yieldAddress() {
+	old := l.far.host()
+	l.far.stop()
+	l.duringOutage()
+	l.far.move()
+
+	switch l.kind {
+	case byName: // the resolver has a cache
+		l.awaitProblem(l.far.host() + ":")
+	case fromStorm:
+		l.farFloe().published.Forward(l.farFloe().node.Ice())
+	}
+	l.moveNamesake(old)
+	l.far.start()
+}
+
+// yieldRegisteredAddress registers the new address once the sender has met the namesake. The command in the status does
+// not apply, because it is for a restored cluster at the old address.
+func (l *linkedSites) yieldRegisteredAddress() {
+	l.yieldAddress()
+	l.awaitProblem("if that is its restored successor")
+	l.sender().Must("clusters", "add", "Far", l.farFloe().node.Peer(), "--replace")
+}
+
+func (l *linkedSites) awaitProblem(text string) {
+	l.sender().WaitStatus("a problem with "+text, func(st api.Status) bool { return strings.Contains(fmt.Sprint(st.Problems), text) })
+}
+
+// yieldAddressWhileIdle is like yieldAddress, but the link has no events, and so does not notice the outage.
+func (l *linkedSites) yieldAddressWhileIdle() {
+	old := l.far.host()
+	l.far.stop()
+	l.far.move()
+	l.moveNamesake(old)
+	l.far.start()
+}
+
+func (l *linkedSites) moveNamesake(ip string) {
+	l.namesake.stop()
+	l.namesake.(*floeSite).node.IP = ip
+	l.namesake.start()
+}
+
+// disconnectFromGrid makes the link look up its target again for the next event.
+func (l *linkedSites) disconnectFromGrid() *peers.Registry {
+	l.far.stop()
+	l.far.start()
+	return l.far.(*gridSite).grid
+}
+
+func (l *linkedSites) stopRegistry() { l.disconnectFromGrid().Stop() }
+
+func (l *linkedSites) freezeRegistry() {
+	pid := l.disconnectFromGrid().PIDs[0]
+	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+		l.t.Fatal(err)
+	}
+	l.t.Cleanup(func() { syscall.Kill(pid, syscall.SIGCONT) })
+}
+
+// emptyRegistry replaces the registry by one without a database. The IceGrid node cannot reach it, or else it would
+// remove the far side.
+func (l *linkedSites) emptyRegistry() {
+	l.stopRegistry()
+	empty := peers.IceGridRegistry(l.t)
+	l.far.(*gridSite).locator.Forward(registryAddress(l.t, empty))
+}
+
 func (l *linkedSites) restoreFar() {
 	l.far.stopAndRestore()
 	l.duringOutage()
@@ -191,10 +282,26 @@ func (l *linkedSites) rebuildNear() {
 	dir := filepath.Join(l.t.TempDir(), "export")
 	l.sender().Must("export", dir)
 	l.near.stop()
+	old := l.sender()
 	l.near = newFloeSite(l.t, "Near")
+	l.sender().Flags = old.Flags
+	l.sender().Program = old.Program
 	l.near.start()
 	l.sender().Must("apply", dir, "--yes")
 	l.restartFar()
+}
+
+// expireBacklog leaves the link without an event that could show the far side's return.
+func (l *linkedSites) expireBacklog() {
+	l.sender().Must("policy", "set", "A", "--durable", "--max-age", "1s", "--yes")
+	l.far.stop()
+	peers.Publish(l.t, l.near.service(), peers.CPP, "A", "--mode", "twoway")
+	l.awaitProblem("is down")
+	harness.WaitMetricEqual(l.t, l.sender(), 0, "floe_events_queued")
+
+	l.far.start()
+	l.sender().WaitStatus("no problem", func(st api.Status) bool { return len(st.Problems) == 0 })
+	l.sender().Must("policy", "set", "A", "--durable", "--max-age", "1h", "--yes")
 }
 
 func (l *linkedSites) changeCost() {
