@@ -8,6 +8,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/transport/internal/appaddr"
 )
 
 // apps maps a sender to its other names and addresses, using the applications' registrations. The maps are built on
@@ -16,14 +17,15 @@ type apps struct {
 	version uint64 // incremented when the registrations change
 	from    []fsm.App
 	once    sync.Once
-	// by maps a name or address to its application, or to nil if several share it.
-	by map[string]*app
-	// byHost maps an IP address to its application, or to nil if several run there.
+	// by maps a name or address to the applications that have registered with it, oldest first.
+	by map[string][]*app
+	// byHost maps an IP address to its latest application, or to nil if several may run there.
 	byHost map[netip.Addr]*app
 }
 
 // app is one registered application.
 type app struct {
+	record    fsm.App
 	name      string
 	endpoints []string // where it may receive messages; includes name
 }
@@ -46,38 +48,37 @@ func (a *apps) indexed() *apps {
 }
 
 func (a *apps) index(from []fsm.App) {
-	a.by, a.byHost = make(map[string]*app, 4*len(from)), map[netip.Addr]*app{}
-	all := make([]*app, 0, len(from))
-	for i := range from {
-		if from[i].Dialed && slices.Contains(from[i].Control, from[i].Name) {
-			continue // a bare listener: its data port is unknown
+	a.by = make(map[string][]*app, 4*len(from))
+	a.byHost = map[netip.Addr]*app{}
+
+	for _, record := range appaddr.OldestFirst(from) {
+		if appaddr.IsListener(record) {
+			continue
 		}
-		one := newApp(&from[i])
-		all = append(all, one)
+
+		one := newApp(record)
 		// Messages that the library itself sends, such as alarms, carry the control address.
-		for _, known := range slices.Concat(one.endpoints, from[i].Control) {
-			claim(a.by, known, one)
+		for _, known := range slices.Concat(one.endpoints, record.Control) {
+			a.by[known] = append(a.by[known], one)
 		}
 		for _, host := range hostsOf(one.endpoints) {
-			claim(a.byHost, host, one)
+			a.claimHost(host, one)
 		}
 	}
-	for _, one := range all {
-		a.by[one.name] = one // an application's name takes precedence over other matches
-	}
 }
 
-// claim maps a name or address to an application. If another one already has it, the entry becomes nil. That happens
-// with applications behind one NAT, or on one host with the same control port.
-func claim[K comparable](by map[K]*app, known K, one *app) {
-	if other, taken := by[known]; taken && other != one {
+// claimHost maps an IP address to an application, or to nil if another one may still have it, as behind one NAT.
+func (a *apps) claimHost(host netip.Addr, one *app) {
+	other, taken := a.byHost[host]
+	succeeds := other != nil && appaddr.Succeeds(one.record, other.record)
+	if taken && !succeeds {
 		one = nil
 	}
-	by[known] = one
+	a.byHost[host] = one
 }
 
-func newApp(from *fsm.App) *app {
-	one := &app{name: from.Endpoint(), endpoints: []string{from.Endpoint()}}
+func newApp(from fsm.App) *app {
+	one := &app{record: from, name: from.Endpoint(), endpoints: []string{from.Endpoint()}}
 	_, port, err := net.SplitHostPort(one.name)
 	if err != nil {
 		return one
@@ -103,20 +104,40 @@ type origin struct {
 func (a *apps) origin(src, srcIP string) *origin {
 	o := &origin{Sender: routing.Sender{Source: src, Address: srcIP}, own: []string{src, srcIP}}
 	o.hosts = hostsOf(o.own)
-	known := a.indexed().by[src]
-	if replica := a.by[srcIP]; known == nil || replica != nil && replica.name == known.name {
-		known = replica
-	}
+
+	known := a.indexed().sender(src, srcIP)
 	if known == nil {
 		return o
 	}
-	o.Name, o.hosts = known.name, append(o.hosts, hostsOf(known.endpoints)...)
+
+	o.Name = known.name
+	o.hosts = append(o.hosts, hostsOf(known.endpoints)...)
 	for _, endpoint := range known.endpoints {
-		if a.by[endpoint] == known && !slices.Contains(o.own, endpoint) {
+		isOwn := endpoint == known.name || len(a.by[endpoint]) == 1
+		if isOwn && !o.has(endpoint) {
 			o.own = append(o.own, endpoint)
 		}
 	}
 	return o
+}
+
+// sender returns the newest application that fits a message's source fields, or nil. The address tells replicas apart.
+// An application that requested its table has told its name, so a sender with another name merely has its address.
+func (a *apps) sender(src, srcIP string) *app {
+	for _, known := range []string{srcIP, src} {
+		for _, one := range slices.Backward(a.by[known]) {
+			if src == "" || appaddr.Host(src) == appaddr.Host(one.name) {
+				return one
+			}
+		}
+	}
+
+	for _, one := range slices.Backward(a.by[srcIP]) {
+		if one.record.Dialed {
+			return one
+		}
+	}
+	return nil
 }
 
 // has reports whether an endpoint belongs to the sender.

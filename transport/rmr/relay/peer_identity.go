@@ -28,7 +28,7 @@ func (t *router) actualOrigin(claimed *origin) *origin {
 	switch {
 	case s.own == claimed:
 	case s.own == nil:
-		if at := t.snap.apps.indexed().byHost[peer]; at != nil && claimed.Name != "" && !claimed.isAt(peer) {
+		if at := t.snap.apps.indexed().byHost[peer]; at != nil && claimed.Name != "" && claimed.isAwayFrom(peer) {
 			return t.originOf(originKey{src: at.name})
 		}
 	case claimed.isAt(peer) != s.own.isAt(peer):
@@ -70,6 +70,12 @@ func (t *router) onlyFor(o *origin) bool {
 }
 
 func (o *origin) isAt(host netip.Addr) bool { return slices.Contains(o.hosts, host) }
+
+// isAwayFrom reports whether the sender is known to run at other addresses than host. A passive application may report
+// none, and must not be taken for the former holder of its address.
+func (o *origin) isAwayFrom(host netip.Addr) bool {
+	return !o.isAt(host) && slices.ContainsFunc(o.hosts, func(a netip.Addr) bool { return !a.IsUnspecified() })
+}
 
 // hostsOf returns the IP addresses among the hosts of endpoints.
 func hostsOf(endpoints []string) (hosts []netip.Addr) {

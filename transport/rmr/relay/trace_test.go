@@ -181,7 +181,7 @@ func testTraceFilterSelectsMessages(t *testing.T) {
 		trace, nc := n.Trace(f, 1), dial(t, n.rmr)
 		for _, m := range []proto.Message{
 			{Type: 2, SubID: -1, Src: []byte("x:1")}, {Type: 1, SubID: 7, Src: []byte("x:1")}, {Type: 1, SubID: -1, Src: []byte("x:1"), SrcIP: []byte("10.0.0.9:1")},
-			{Type: 2, SubID: 9, Src: []byte("x:1"), SrcIP: []byte("10.0.0.1:2")}, {Type: 1, SubID: 5, Src: []byte("x:1"), MEID: []byte("g")},
+			{Type: 2, SubID: 9, Src: []byte("app:2"), SrcIP: []byte("10.0.0.1:2")}, {Type: 1, SubID: 5, Src: []byte("x:1"), MEID: []byte("g")},
 		} {
 			write(t, nc, frame(t, m))
 		}
