@@ -62,7 +62,7 @@ type services struct {
 func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *services {
 	clusters := cmp.Or[Clusters](c.Clusters, noClusters{})
 	backlogs := cmp.Or[Backlogs](c.Backlogs, noBacklogs{})
-	routes := &routeService{replica: r, loader: routeload.New(r), refuseReserved: c.RefuseReserved}
+	routes := &routeService{replica: r, loader: routeload.New(r), apps: c.Apps, refuseReserved: c.RefuseReserved}
 	grants := &grantService{replica: r, tls: c.TLS != nil, principals: c.Principals, clients: c.Clients,
 		listCertificates: c.ListCertificates, memberCertificates: c.MemberCertificates}
 	incoming := newIncomingService(c, r)
@@ -256,7 +256,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: call(s.routes.diff).withRequest(textType),
 			summary: "Show what loading a route file would change."},
 		{pattern: "GET /v1/routes/lookup", id: "lookupRoute", role: fsm.RoleRead, grant: ungranted,
-			handler: read(s.routes.lookup),
+			handler: readIn(s.routes.lookup),
 			summary: "Show where a message would go, and why.", params: []param{mtype.require(), subid, meid, sender}},
 		{pattern: "GET /v1/routes/types", id: "listMessageTypes", role: fsm.RoleRead, grant: ungranted,
 			handler: read(s.routes.listTypes),

@@ -12,6 +12,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/http/internal/apply"
 	"floe/transport/http/internal/diff"
+	"floe/transport/internal/appaddr"
 	"floe/transport/internal/httpguard"
 	"floe/transport/routeload"
 )
@@ -20,6 +21,7 @@ import (
 type routeService struct {
 	replica        *replica
 	loader         *routeload.Loader
+	apps           Apps // may be nil
 	refuseReserved bool
 }
 
@@ -47,13 +49,13 @@ func (s *routeService) parse(r *http.Request) (*routing.Parsed, error) {
 }
 
 // appResolver returns a function that maps an endpoint to the name of the application behind it. An application is
-// reachable under its name, and under its name's port on each host of its control addresses.
+// reachable under its name, and under its name's port on each host of its control addresses. The newest one at an address wins.
 func appResolver(v *fsm.View) func(endpoint string) string {
 	if len(v.Apps) == 0 {
 		return nil
 	}
 	at := map[string]string{}
-	for _, a := range v.Apps {
+	for _, a := range appaddr.OldestFirst(v.Apps) {
 		at[a.Name] = a.Name
 		_, port, err := net.SplitHostPort(a.Name)
 		for _, c := range a.Control {
@@ -146,13 +148,13 @@ func (s *routeService) diff(ctx context.Context, r *http.Request) (api.RoutesDif
 	return diff.Routes(v, tried.After()), nil
 }
 
-func (s *routeService) lookup(v *fsm.View, q query) (api.RouteFound, error) {
-	return findSent(v, routeQuery(v, q)), nil
+func (s *routeService) lookup(ctx context.Context, v *fsm.View, q query) (api.RouteFound, error) {
+	from := resolveSender(ctx, v, s.apps, q.Get("sender"))
+	return findSent(v, routeQuery(q, from.Sender), from), nil
 }
 
-func routeQuery(v *fsm.View, q query) routing.Query {
-	req := routing.Query{MType: *q.number("mtype"), SubID: routing.AnySubID, MEID: q.Get("meid"),
-		Sender: resolveSender(v, q.Get("sender"))}
+func routeQuery(q query, from routing.Sender) routing.Query {
+	req := routing.Query{MType: *q.number("mtype"), SubID: routing.AnySubID, MEID: q.Get("meid"), Sender: from}
 	if subid := q.number("subid"); subid != nil {
 		req.SubID = *subid
 	}

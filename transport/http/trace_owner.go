@@ -9,6 +9,7 @@ import (
 
 	"floe/cluster/finding"
 	"floe/fsm"
+	"floe/transport/http/internal/sender"
 )
 
 // ownerCheckTime limits each wait for other nodes, so that a trace stays quick while one is down.
@@ -44,8 +45,8 @@ func (s *traceService) ownerProblems(ctx context.Context, v *fsm.View, owner str
 
 // ownerDisconnection reports if the route manager cannot reach an owner that once requested a table.
 func (s *traceService) ownerDisconnection(ctx context.Context, v *fsm.View, owner string) []string {
-	app, known := v.App(resolveSender(v, owner).Name)
-	if s.apps == nil || !known || app.Dialed {
+	app := sender.Resolve(v, nil, owner).Record
+	if s.apps == nil || app.Name == "" || app.Dialed {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownerCheckTime)

@@ -12,6 +12,8 @@ import (
 	"floe/routing"
 	"floe/routing/derive"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/sender"
+	"floe/transport/internal/appaddr"
 )
 
 // Endpoints reports the state of the RMR endpoints that this node sends to. *relay.Relay implements it.
@@ -22,10 +24,13 @@ type Endpoints interface {
 
 // traceMessage predicts a message's path: the route lookup, plus the state of the sender and of each endpoint.
 func (s *traceService) traceMessage(ctx context.Context, v *fsm.View, q query) (api.RouteFound, error) {
-	req := routeQuery(v, q)
-	found := findSent(v, req)
+	from := resolveSender(ctx, v, s.apps, q.Get("sender"))
+	req := routeQuery(q, from.Sender)
+
+	found := findSent(v, req, from)
 	found.Why = append(found.Why, explainDerived(v, req)...)
 	found.Why = append(found.Why, explainWithdrawn(v, req)...)
+	found.Why = append(found.Why, explainSender(v, q.Get("sender"), from.Record)...)
 	found.Why = append(found.Why, s.explainPath(v, req, &found)...)
 	if found.Owner != "" {
 		found.Why = append(found.Why, s.explainOwner(ctx, v, found.Owner)...)
@@ -83,9 +88,10 @@ func find(v *fsm.View, req routing.Query) api.RouteFound {
 
 // findSent is find for a message that an RMR application sends, which can also be routed to topics. If all of its
 // destinations are missing topics, the reason is no_topic.
-func findSent(v *fsm.View, req routing.Query) api.RouteFound {
+func findSent(v *fsm.View, req routing.Query, from sender.Match) api.RouteFound {
 	found := find(v, req)
-	found.Why = append(found.Why, explainRequestAddress(v, req)...)
+	found.Why = append(found.Why, from.Notes...)
+	found.Why = append(found.Why, explainRequestAddress(v, req, from.Record)...)
 	ownsMEID := found.Owner != "" && (found.Owner == req.Sender.Source || found.Owner == req.Sender.Address)
 	if ownsMEID && v.Distribution.Relay.On(req.MType) {
 		found.Reason = string(routing.NoEndpoint)
@@ -113,10 +119,9 @@ func missingTopics(v *fsm.View, groups [][]string) []string {
 }
 
 // explainPath describes how a message gets from its sender to the endpoints that the lookup found.
-func (s *traceService) explainPath(v *fsm.View, req routing.Query, found *api.RouteFound) []string {
-	why := explainSender(v, req.Sender.Name)
+func (s *traceService) explainPath(v *fsm.View, req routing.Query, found *api.RouteFound) (why []string) {
 	if found.Reason != "" {
-		return why
+		return nil
 	}
 	topics := 0
 	members := slices.Concat(found.Groups...)
@@ -153,16 +158,17 @@ func (s *traceService) explainPath(v *fsm.View, req routing.Query, found *api.Ro
 	return why
 }
 
-func explainSender(v *fsm.View, sender string) []string {
-	if sender == "" {
+// explainSender reports which table the sender has. a is its record, or zero.
+func explainSender(v *fsm.View, given string, a fsm.App) []string {
+	if given == "" {
 		return nil
 	}
-	a, known := v.App(sender)
-	if !known {
-		why := fmt.Sprintf("no application named %s has requested a table; floe routes apps lists those that have", sender)
-		near := nearNames(sender, names(slices.Values(v.Apps), func(a fsm.App) string { return a.Name }))
-		for _, a := range v.Apps {
-			if host, _, err := net.SplitHostPort(a.Name); err == nil && host == strings.Trim(sender, "[]") {
+	if a.Name == "" {
+		why := fmt.Sprintf("no application named %s has requested a table; floe routes apps lists those that have", given)
+		senders := slices.DeleteFunc(slices.Clone(v.Apps), appaddr.IsListener)
+		near := nearNames(given, names(slices.Values(senders), func(a fsm.App) string { return a.Name }))
+		for _, a := range senders {
+			if host, _, err := net.SplitHostPort(a.Name); err == nil && host == strings.Trim(given, "[]") {
 				near = strconv.Quote(a.Name) // the user omitted the sender's port
 				break
 			}

@@ -136,3 +136,42 @@ func TestTraceTellsWhenTheRelayWouldReturnAMessageToItsSender(t *testing.T) {
 	w.wantMention(t, path+"s:1", why, true)
 	w.wantMention(t, path+"other:1", why, false)
 }
+
+// misnamedApp reports that service:1 acknowledges under another name.
+type misnamedApp struct{}
+
+func (misnamedApp) Apps(context.Context) []api.App {
+	return []api.App{{Name: "service:1", Source: "x:4561", SourceIP: "10.0.0.5:4561"}}
+}
+
+func TestTraceAndLookupKnowAPassiveSenderByItsAcknowledgements(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.Apps = misnamedApp{} })
+	w.upgrade()
+	w.Do(t, "POST", "/v1/routes", "newrt|start\nmse|1000,service:1|-1|a:1\nmse|1001,10.0.0.5:1|-1|a:1\nnewrt|end\n")
+	w.group.Must(
+		fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "service:1"}}},
+		fsm.ChangeListeners{Add: []string{"10.0.0.6:4561"}},
+	)
+
+	for _, path := range []string{"/v1/trace/message", "/v1/routes/lookup"} {
+		w.wantMention(t, path+"?sender=service:1&mtype=1000", "no_entry", true)
+		w.wantMention(t, path+"?sender=service:1&mtype=1000", "RMR_SRC_ID=service", true)
+		w.wantMention(t, path+"?sender=service:1&mtype=1001", `"groups":[["a:1"]]`, true)
+		w.wantMention(t, path+"?sender=10.0.0.6&mtype=1000", "10.0.0.6:4561", false)
+	}
+}
+
+func TestCheckGivesAnAddressToItsNewestApplication(t *testing.T) {
+	w := newFixture(t)
+	w.group.Must(
+		fsm.RegisterApp{Name: "old:1", Control: []string{"10.0.0.5:2"}, Node: "n1"},
+		fsm.RegisterApp{Name: "new:1", Control: []string{"10.0.0.5:2"}, Node: "n1"},
+	)
+
+	for name, want := range map[string]bool{"old:1": false, "new:1": true} {
+		_, body, _ := w.Do(t, "POST", "/v1/routes/check", "newrt|start\nmse|1000|-1|10.0.0.5:1,"+name+"\nnewrt|end\n")
+		if strings.Contains(body, "same-program") != want {
+			t.Errorf("%s: got %s, want a warning: %v", name, body, want)
+		}
+	}
+}

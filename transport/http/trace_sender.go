@@ -1,71 +1,38 @@
 package http
 
 import (
+	"context"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/transport/http/internal/sender"
+	"floe/transport/internal/appaddr"
 )
 
-// resolveSender returns the names by which routes can refer to a sender, given its name or its IP address and port. The
-// RMR library matches both. An address that several applications report stands for none of them.
-func resolveSender(v *fsm.View, given string) routing.Sender {
-	if given == "" {
-		return routing.Sender{}
+// resolveSender identifies the sender that a user has named, if any. apps may be nil.
+func resolveSender(ctx context.Context, v *fsm.View, apps Apps, given string) sender.Match {
+	if given == "" || apps == nil {
+		return sender.Resolve(v, nil, given)
 	}
-	if a, known := v.App(given); known && !a.Dialed {
-		return senderOf(a)
-	}
-	var matches []routing.Sender
-	for _, a := range v.Apps {
-		if sender := senderOf(a); !a.Dialed && sender.Address == given {
-			matches = append(matches, sender)
-		}
-	}
-	if len(matches) == 1 {
-		return matches[0]
-	}
-	return routing.Sender{Source: given, Address: given, Name: given}
-}
 
-func senderOf(a fsm.App) routing.Sender {
-	own, _ := dataAddresses(a)
-	return routing.Sender{Source: a.Endpoint(), Address: own, Name: a.Name}
-}
-
-// dataAddresses returns the IP address that an application reports and, if it differs, the one that its request came
-// from. Both have its data port. The control addresses list the request's address first, and have no duplicates.
-func dataAddresses(a fsm.App) (own, request string) {
-	_, port, err := net.SplitHostPort(a.Endpoint())
-	if err != nil {
-		return "", ""
-	}
-	var all []string
-	for _, control := range a.Control {
-		if address, err := netip.ParseAddrPort(control); err == nil {
-			all = append(all, net.JoinHostPort(address.Addr().String(), port))
-		}
-	}
-	switch len(all) {
-	case 0:
-		return "", ""
-	case 1:
-		return all[0], ""
-	}
-	return all[1], all[0]
+	ctx, cancel := context.WithTimeout(ctx, ownerCheckTime)
+	defer cancel()
+	return sender.Resolve(v, apps.Apps(ctx), given)
 }
 
 // explainRequestAddress reports if the result depends on the address that the sender's request came from. floe cannot
 // tell a NAT gateway, which the library does not match, from a second interface, which it does.
-func explainRequestAddress(v *fsm.View, req routing.Query) []string {
-	a, _ := v.App(req.Sender.Name)
-	_, request := dataAddresses(a)
-	if request == "" || request == req.Sender.Source {
+func explainRequestAddress(v *fsm.View, req routing.Query, record fsm.App) []string {
+	_, ip := appaddr.IPs(record)
+	host, port, _ := net.SplitHostPort(req.Sender.Source)
+	if ip == "" || ip == host {
 		return nil
 	}
+
+	request := net.JoinHostPort(ip, port)
 	table := v.Routes.State().Table
 	e := table.Lookup(req.MType, req.SubID, req.Sender)
 	withRequest := req.Sender

@@ -68,9 +68,12 @@ func TestTraceAgreesWithDeliveriesForRandomTables(t *testing.T) {
 	for _, a := range harness.StartApps(t, 3, func(int) rmrapp.Config { return rmrapp.Config{Handle: got.add} }) {
 		receivers = append(receivers, a.DataAddress())
 	}
+	passive := harness.StartApps(t, 1, func(int) rmrapp.Config { return rmrapp.Config{Handle: got.add, Name: "passive"} })[0]
+	n.Must("routes", "listeners", "add", passive.ControlAddress())
 	senders := []*rmrapp.App{
 		harness.StartApp(t, n, rmrapp.Config{Handle: got.add, Name: "localhost"}),
 		harness.StartApp(t, n, rmrapp.Config{Handle: got.add}),
+		passive,
 	}
 	const tables, repeats = 24, 2 // two messages reach each member of a group
 	for seed := range tables {
@@ -78,7 +81,7 @@ func TestTraceAgreesWithDeliveriesForRandomTables(t *testing.T) {
 			n.Must("routes", "relay", "on")
 		}
 		r := rand.New(rand.NewPCG(uint64(seed), 0))
-		sender, marker := senders[seed%2], int32(2000+seed)
+		sender, marker := senders[seed%len(senders)], int32(2000+seed)
 		own := []string{sender.ID(), sender.DataAddress()}
 		table := drawRoutes(r, own, receivers, marker)
 		loaded, err := c.LoadRoutes(t.Context(), table, nil)
@@ -87,7 +90,8 @@ func TestTraceAgreesWithDeliveriesForRandomTables(t *testing.T) {
 		}
 		waitApps(t, n, func(apps []api.App) error {
 			for _, a := range apps {
-				if a.Name == sender.ID() && a.VersionAcked >= loaded.Version {
+				isSender := a.Name == sender.ID() || a.Name == sender.ControlAddress()
+				if isSender && a.VersionAcked >= loaded.Version {
 					return nil
 				}
 			}

@@ -111,6 +111,12 @@ type App struct {
 	Error string `json:"error"`
 	// State is current, behind, no-table, unreachable or standby.
 	State string `json:"state,omitempty"`
+	// Source is the name in its last acknowledgement, with the control port. It is absent without a connection.
+	Source string `json:"source,omitempty"`
+	// SourceIP is the IP address in that acknowledgement, with the control port.
+	SourceIP string `json:"source_ip,omitempty"`
+	// Alias is the application that gets the tables in place of this passive one, because both are one process.
+	Alias string `json:"alias,omitempty"`
 }
 
 // Relay specifies which message types are relayed through floe.

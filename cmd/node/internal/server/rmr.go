@@ -188,7 +188,7 @@ func (f appsFace) Apps(ctx context.Context) []api.App {
 	for _, a := range f.AllApps(ctx) {
 		out = append(out, api.App{
 			Name: a.Name, Address: a.Address, Node: a.Node, VersionSent: a.VersionSent, VersionAcked: a.VersionAcked,
-			AgeSeconds: a.AgeSeconds, Error: a.Error, State: a.State,
+			AgeSeconds: a.AgeSeconds, Error: a.Error, State: a.State, Source: a.Source, SourceIP: a.SourceIP, Alias: a.Alias,
 		})
 	}
 	return out
