@@ -66,8 +66,8 @@ type Config struct {
 	// Failing, if set, reports whether a subscription may be taken over because it is durable, and either its subscriber does
 	// not take events or the caller has the same proxy.
 	Failing func(ctx context.Context, topic topics.ID, s *topics.Subscription, sameProxy bool) bool
-	// RoomElsewhere, if set, reports whether another node can store durable events. Twoway publishers are then sent away
-	// while this node's disk refuses theirs.
+	// RoomElsewhere, if set, reports whether another node can store durable events. Twoway publishers and Ice links are
+	// then sent away while this node's disk refuses theirs.
 	RoomElsewhere func(ctx context.Context) bool
 	// Standing, if set, lets the node catch up before it denies a call.
 	Standing standing.Source

@@ -80,7 +80,8 @@ func (f *Face) catchUp(r *server.Request) func(context.Context) error {
 	}
 }
 
-// redirectPublisher makes a twoway publisher fail over if this node's disk has refused its event, and another node has room.
+// redirectPublisher makes a twoway publisher or an Ice link fail over if this node's disk has refused its request, and
+// another node has room.
 func (f *Face) redirectPublisher(ctx context.Context, r *server.Request, refusal error) {
 	if r.Oneway() || !diskfault.Is(refusal) || f.config.RoomElsewhere == nil {
 		return

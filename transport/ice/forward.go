@@ -12,6 +12,7 @@ import (
 	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
+	"floe/transport/internal/diskfault"
 )
 
 // linkObject receives the events that other servers forward to a topic over their links.
@@ -30,21 +31,20 @@ var linkType = &server.Interface[*linkObject]{
 }
 
 // forward delivers the events to the topic's own subscribers. If any event is malformed, none is delivered.
-func (l *linkObject) forward(_ context.Context, c *server.Call) error {
+func (l *linkObject) forward(ctx context.Context, c *server.Call) error {
 	if id, named := c.Context.Lookup(linkkey.Cluster); named && !l.face.memberOf(string(id)) {
 		return objectNotExist(c.Request)
 	}
-	if t, ours := l.topic.(*delivery.Topic); ours { // first, so that a refused message is never taken for a duplicate
-		t.AdmitBatch(len(c.Encaps), burst(c.Request))
-	}
+
 	origin, fromFloe := c.Context.Lookup(linkkey.Origin)
 	pipelines := fromFloe && l.face.config.InOrder != nil && l.face.group.View().Version >= fsm.Version8
-	if err := checkAccepted(c.Request); err != nil {
+	if err := l.admit(ctx, c.Request, fromFloe); err != nil { // first, so that a refused message is never taken for a duplicate
 		if pipelines {
 			return notNow(err.Error())
 		}
 		return err
 	}
+
 	if fromFloe {
 		// A duplicate on a new connection must not be acknowledged while the first copy is still being delivered, or the
 		// next batch would overtake it.
@@ -60,6 +60,39 @@ func (l *linkObject) forward(_ context.Context, c *server.Call) error {
 		c.Out = linkkey.AppendOffer(c.Out, c.SizeLimit())
 	}
 	return cmp.Or(l.deliverIfNew(c, numbers), checkAccepted(c.Request))
+}
+
+// admit returns the refusal of a durable topic, or else makes the reply wait for the sync.
+//
+// An Ice link leaves a bad disk as a publisher does, and also after a failed sync: an exception would make IceStorm discard
+// the link's events for a minute. A link from a floe cluster stays, because it keeps its backlog, and a move would reorder
+// the events of that cluster's other links.
+func (l *linkObject) admit(ctx context.Context, r *server.Request, fromFloe bool) error {
+	if t, ours := l.topic.(*delivery.Topic); ours {
+		t.AdmitBatch(len(r.Encaps), burst(r))
+	}
+	if fromFloe {
+		return l.face.withDrainAdvice(checkAccepted(r))
+	}
+
+	provisional, err := burst(r).Accepted(!r.Oneway())
+	switch {
+	case err != nil:
+		l.face.redirectPublisher(ctx, r, err)
+	case provisional:
+		r.ProvisionalOrFailOver(l.face.config.RoomElsewhere)
+	default: // this link works without the disk
+		r.AdmitRetry()
+	}
+	return err
+}
+
+// withDrainAdvice adds the remedy to a refusal that this node's disk has caused. The sender's status shows the text.
+func (f *Face) withDrainAdvice(refusal error) error {
+	if !diskfault.Is(refusal) {
+		return refusal
+	}
+	return fmt.Errorf("%w; if another node of that cluster has room, run `floe drain %s` there to move the link", refusal, f.config.Node)
 }
 
 // eventRun holds consecutive events of a forward request, which are delivered together.

@@ -45,7 +45,8 @@ type conn struct {
 	events    uint64
 	published atomic.Uint64
 
-	provisional []int32 // ids of the buffered replies that await confirm
+	provisional []provisionalReply // the buffered replies that await confirm
+	admitsRetry bool               // see Request.AdmitRetry
 
 	slots chan struct{} // semaphore for the requests that run in their own goroutine
 	tasks sync.WaitGroup
@@ -80,8 +81,9 @@ func newConn(ln *listener, socket net.Conn) *conn {
 	}
 	c.request.peer, c.request.client.addr = c.peer, c.addr
 	c.request.sizeLimit = c.config.MessageSizeMax
+	c.request.conn = c
 	if c.config.NewSession != nil {
-		c.request.session, c.request.provisional = c.config.NewSession(), &c.provisional
+		c.request.session = c.config.NewSession()
 	}
 	return c
 }

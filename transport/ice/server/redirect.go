@@ -26,6 +26,15 @@ func (c *conn) redirect(reason error) bool {
 	return true
 }
 
+// AdmitRetry marks the connection of an inline request as one with requests that must not fail when another makes the client
+// fail over. A refused retry would fail them all if this server is the client's only endpoint. So the retry is admitted, and
+// made to fail over once more: Ice repeats a request after two graceful closes, and selects an endpoint each time.
+func (r *Request) AdmitRetry() {
+	if r.conn != nil { // a datagram has none
+		r.conn.admitsRetry = true
+	}
+}
+
 // redirects tracks the hosts whose connections were redirected.
 type redirects struct {
 	mu    sync.Mutex
@@ -33,11 +42,12 @@ type redirects struct {
 }
 
 type redirectedHost struct {
-	first, last time.Time // of its redirects
-	retries     int       // connections that are still to be refused
+	first, last  time.Time // of its redirects
+	retries      int       // connections that are still to be refused
+	secondCloses int       // connections that are still to be redirected although they may have come back; see AdmitRetry
 }
 
-// add records a redirect of c, unless c may belong to a client that has come back.
+// add records a redirect of c, unless c may belong to a client that has come back and is to be served.
 func (r *redirects) add(c *conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,10 +61,23 @@ func (r *redirects) add(c *conn) bool {
 		h = &redirectedHost{first: now}
 		r.hosts[c.addr] = h
 	} else if !c.opened.Before(h.first) {
+		return h.takeSecondClose()
+	}
+
+	h.last = now
+	if c.admitsRetry {
+		h.secondCloses++
+	} else {
+		h.retries++
+	}
+	return true
+}
+
+func (h *redirectedHost) takeSecondClose() bool {
+	if h.secondCloses == 0 {
 		return false
 	}
-	h.last = now
-	h.retries++
+	h.secondCloses--
 	return true
 }
 

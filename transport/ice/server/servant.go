@@ -34,9 +34,9 @@ type Request struct {
 	addr    netip.AddrPort // set for a datagram
 	client  client         // set for a connection
 
-	sizeLimit   int
-	failOver    error    // see FailOver
-	provisional *[]int32 // see Provisional; set for the inline requests of a connection
+	sizeLimit int
+	failOver  error // see FailOver
+	conn      *conn // set for the inline requests of a connection
 }
 
 // client identifies the remote end of a connection.
