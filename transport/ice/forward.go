@@ -87,12 +87,13 @@ func (l *linkObject) admit(ctx context.Context, r *server.Request, fromFloe bool
 	return err
 }
 
-// withDrainAdvice adds the remedy to a refusal that this node's disk has caused. The sender's status shows the text.
+// withDrainAdvice adds the remedy to a refusal that this node's disk has caused. The sender's status shows the text,
+// and truncates a long one, so the remedy comes first.
 func (f *Face) withDrainAdvice(refusal error) error {
 	if !diskfault.Is(refusal) {
 		return refusal
 	}
-	return fmt.Errorf("%w; if another node of that cluster has room, run `floe drain %s` there to move the link", refusal, f.config.Node)
+	return fmt.Errorf("a node has a bad disk (if another has room, run `floe drain %s` in that cluster): %w", f.config.Node, refusal)
 }
 
 // eventRun holds consecutive events of a forward request, which are delivered together.

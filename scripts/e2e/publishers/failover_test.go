@@ -1,4 +1,4 @@
-// Package publishers tests that each kind of publisher leaves a node that cannot take its durable events.
+// Package publishers tests that each kind of publisher and incoming link leaves a node that cannot take its durable events.
 package publishers
 
 import (
@@ -20,37 +20,50 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
+// faults are the ways in which a site's first node stops taking events.
+var faults = map[string]struct {
+	strike, repair func(*site) // repair follows the failover, and frees the events that wait on that node
+	settings       settings
+	// unknown is the number of calls over HTTP or Ice that may fail, because their outcome is unknown.
+	unknown int
+	// badDisk is set if a link from another floe cluster waits for a drain.
+	badDisk bool
+	// sparesIceStorm is set if an IceStorm's link must lose nothing, although any error makes it discard events.
+	sparesIceStorm bool
+}{
+	"killed": {
+		strike:  func(s *site) { s.first.Kill() },
+		repair:  func(s *site) { s.first.Start("--join", s.PeersWithout(s.first)) },
+		unknown: 1,
+	},
+	"frozen": {
+		strike: func(s *site) { s.first.Signal(syscall.SIGSTOP) },
+		repair: func(s *site) { s.first.Signal(syscall.SIGCONT) },
+		// By default, these libraries take minutes to give up a silent connection.
+		settings: settings{
+			nats: []nats.Option{nats.PingInterval(pingInterval)},
+			ice:  []string{"--Ice.ACM.Client.Timeout=10", "--Ice.Override.ConnectTimeout=5000"},
+		},
+		unknown: 1,
+	},
+	"drained": {strike: func(s *site) { s.first.Must("drain") }, sparesIceStorm: true},
+	"left":    {strike: func(s *site) { s.first.Must("leave") }, unknown: 1, sparesIceStorm: true},
+	"removed": {strike: func(s *site) { s.Nodes[1].Must("remove", s.first.ID) }, unknown: 1},
+	"full disk": {
+		strike:         func(s *site) { s.fillDisk(s.first) },
+		settings:       settings{smallDisks: true},
+		unknown:        1,
+		badDisk:        true,
+		sparesIceStorm: true,
+	},
+	"lost spool":     {strike: func(s *site) { s.loseSpool(s.first) }, unknown: 1, badDisk: true, sparesIceStorm: true},
+	"two full disks": {strike: (*site).fillAllButSecond, settings: settings{smallDisks: true}, unknown: 2, badDisk: true},
+}
+
 // All publishers start at n1. They resume at another node without an operator, and each confirmed event arrives.
 func TestPublishersLeaveANodeThatCannotTakeEvents(t *testing.T) {
 	t.Parallel()
-	for name, fault := range map[string]struct {
-		strike, repair func(*site) // repair follows the failover, and frees the events that wait on n1
-		settings       settings
-		// unknown is the number of calls over HTTP or Ice that may fail, because their outcome is unknown.
-		unknown int
-	}{
-		"killed": {
-			strike:  func(s *site) { s.first.Kill() },
-			repair:  func(s *site) { s.first.Start("--join", s.PeersWithout(s.first)) },
-			unknown: 1,
-		},
-		"frozen": {
-			strike: func(s *site) { s.first.Signal(syscall.SIGSTOP) },
-			repair: func(s *site) { s.first.Signal(syscall.SIGCONT) },
-			// By default, these libraries take minutes to give up a silent connection.
-			settings: settings{
-				nats: []nats.Option{nats.PingInterval(pingInterval)},
-				ice:  []string{"--Ice.ACM.Client.Timeout=10", "--Ice.Override.ConnectTimeout=5000"},
-			},
-			unknown: 1,
-		},
-		"drained":        {strike: func(s *site) { s.first.Must("drain") }},
-		"left":           {strike: func(s *site) { s.first.Must("leave") }, unknown: 1},
-		"removed":        {strike: func(s *site) { s.Nodes[1].Must("remove", s.first.ID) }, unknown: 1},
-		"full disk":      {strike: func(s *site) { s.fillDisk(s.first) }, settings: settings{smallDisks: true}, unknown: 1},
-		"lost spool":     {strike: func(s *site) { s.loseSpool(s.first) }, unknown: 1},
-		"two full disks": {strike: (*site).fillAllButSecond, settings: settings{smallDisks: true}, unknown: 2},
-	} {
+	for name, fault := range faults {
 		t.Run(name, func(t *testing.T) {
 			s := startSite(t, fault.settings)
 			w := s.startWorker(s.Nodes[2])

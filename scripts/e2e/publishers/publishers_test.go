@@ -177,8 +177,13 @@ func (s *site) floePubLines(topic string) *publisher {
 func (s *site) twowayIce(topic string) *publisher {
 	service := harness.Service(s.Nodes...)
 	service.Properties = append([]string{"--Ice.Default.EndpointSelection=Ordered"}, s.ice...)
-	p := peers.StartPublisher(s.t, service, peers.CPP, topic, "--op", "message", "--count", "0", "--rate", "5",
+	return s.publishThrough(service, topic)
+}
+
+func (s *site) publishThrough(service peers.Service, topic string, args ...string) *publisher {
+	args = append(args, "--op", "message", "--count", "0", "--rate", "5",
 		"--each", "--keep-going", "--timeout", "-1") // Ice has no invocation timeout by default
+	p := peers.StartPublisher(s.t, service, peers.CPP, topic, args...)
 	return &publisher{
 		stop: func() { p.Stop() },
 		results: func() (confirmed []int, failures []string) {

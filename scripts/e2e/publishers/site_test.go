@@ -28,6 +28,9 @@ type settings struct {
 	nats       []nats.Option
 	ice        []string
 	smallDisks bool
+	mayRepeat  bool // an event may arrive with two ids
+
+	publishesOnlyFirst bool // Ice proxies have only the endpoint of n1
 }
 
 // site is three nodes. Each kind of publisher has a durable topic with a queue group.
@@ -47,6 +50,9 @@ func startSite(t *testing.T, with settings) *site {
 			s.must(os.MkdirAll(n.Dir, 0o700))
 			s.must(linux.MountTmpfs(n.Dir, "size=32m"))
 			t.Cleanup(func() { s.must(linux.Detach(n.Dir)) })
+		}
+		if s.publishesOnlyFirst {
+			n.Flags = append(n.Flags, "--ice-published", s.first.Ice())
 		}
 		n.Start("--join", s.Peers(), "--bootstrap-expect=3")
 	}
@@ -101,7 +107,7 @@ func (s *site) startWorker(n *floetest.Node) *worker {
 		id := m.Header.Get("floe.id")
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if earlier, ok := w.ids[m.Subject][number]; ok && earlier != id {
+		if earlier, ok := w.ids[m.Subject][number]; ok && earlier != id && !s.mayRepeat {
 			w.t.Errorf("event %d of %s was published twice", number, m.Subject)
 		}
 		w.ids[m.Subject][number] = id
