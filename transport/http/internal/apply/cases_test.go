@@ -32,14 +32,15 @@ func TestDiffHasExactlyTheChangesAndWarningsOfItsFiles(t *testing.T) {
 	}{
 		{apitest.Files("g", "link A B 2; link A B 2"), "cost A B 2 1", ""},
 		{apitest.Files("g", "link B east/Y 2"), "cost B east/Y 2 0", ""},
-		{limited(apitest.Files("g", "create B"), "B"), "", ""},
+		{limited(apitest.Files("g", "create B"), "B"), "", "floe unlink"},
 		{limited(apitest.Files("r", routeOut), "B"), "mse|1000|-1|h:1", "do not limit route files"},
 		{apitest.Files("r", strings.Replace(routeToB, ":B", ":none", 1)), "mse|1000|-1|topic:none", "none"},
 		{apitest.Pruning(apitest.Files("m", twoMEIDs, "other", "")), "", "other is empty"},
 		{apitest.Files("p", `policy set 'a;"b.>' --durable`), "", ""},
 		{apitest.Files("p", "policy set /a --max-age 1s"), `policy set "/a" --max-age 1s`, ""},
 		{apitest.Files("a", "access grant 10.0.0.1 --manage A"), "access grant 10.0.0.1/32 --manage A", "widens access"},
-		{apitest.Pruning(apitest.Files("g", "create A B lab.x lab.y; link A B 1; link A lab.x; link lab.x lab.y")), "unlink A east/X 0 0", ""},
+		{apitest.Pruning(apitest.Files("g", "create A B lab.x lab.y; link A B 1; link A lab.x; link lab.x lab.y")), "unlink A east/X 0 0",
+			"floe unlink"},
 	} {
 		got := w.ApplyFiles(t, apitest.Checking(c.req))
 		warnings := strings.Join(got.Warnings, "\n")

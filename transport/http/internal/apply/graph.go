@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"errors"
+	"fmt"
 
 	"floe/fsm"
 	"floe/topics"
@@ -22,6 +23,8 @@ type graphPlan struct {
 	ops     []fsm.Op
 	named   map[string]bool // the topics that the commands so far create or link
 	kept    map[uint64]bool // the serials of the links that they name
+
+	unlisted []api.Change // the removals of links to other Ice servers that pruning leaves out
 }
 
 // graphOps holds the ops that change the graph.
@@ -245,12 +248,29 @@ func (g *graphPlan) prune() {
 	for _, name := range gone {
 		g.step(api.Change{Op: "destroy", From: name}, fsm.DestroyTopic{Name: name})
 	}
+	g.warnOfUnlisted()
+}
+
+// warnOfUnlisted warns once, however many links are kept, because a check for drift repeats the warning at each run.
+func (g *graphPlan) warnOfUnlisted() {
+	if len(g.unlisted) == 0 {
+		return
+	}
+	first := g.unlisted[0]
+	links := fmt.Sprintf("the link from %q to %q", first.From, first.To)
+	if more := len(g.unlisted) - 1; more > 0 {
+		links += fmt.Sprintf(" and %d more", more)
+	}
+	g.warn("not in the files, but kept: %s; --prune removes no link to another Ice server, so use floe unlink", links)
 }
 
 func (g *graphPlan) pruneLink(from string, l topics.Link) {
 	to, remote := plan.LinkName(g.view, l)
 	switch change := (api.Change{Op: "unlink", From: from, To: to}); {
 	case remote == plan.RemoteIceStorm:
+		if !g.destroyed[from] && g.permissions.Allows(access.Manage, from) && g.inPruneScope(kindLinks, from) {
+			g.unlisted = append(g.unlisted, change)
+		}
 	case g.destroyed[from], remote == "" && g.destroyed[to]: // it goes with the topic
 		g.out.Changes = append(g.out.Changes, change)
 	case g.permissions.Allows(access.Manage, from) && g.prunes(kindLinks, from):

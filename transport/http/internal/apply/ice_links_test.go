@@ -34,7 +34,6 @@ func TestApplyChangesAnIceLinkInPlace(t *testing.T) {
 			script string
 			want   []api.Change
 		}{
-			{"create A", []api.Change{}},
 			{"link A " + to + " 5", []api.Change{}},
 			{"link A " + to + " 5 --at '-t @ one'", []api.Change{}},
 			{"link A " + to + " 7", []api.Change{{Op: "cost", From: "A", To: to, Cost: 7, Was: 5, At: "@ one", WasAt: "@ one"}}},
@@ -47,6 +46,41 @@ func TestApplyChangesAnIceLinkInPlace(t *testing.T) {
 			if links := w.group.View().Graph.Topic("A").Links; len(links) != 1 || links[0].Serial != serial {
 				t.Fatalf("%s: the links are %+v", c.script, links)
 			}
+		}
+	}
+}
+
+func TestPruneWarnsOnceOfTheIceLinksThatItKeeps(t *testing.T) {
+	const all = "create A B; link A east/X --at @one; link B IceStorm/X --at @two"
+	for name, c := range map[string]struct {
+		script      string
+		only, match []string
+		named       string
+		links       int
+	}{
+		"all are listed":      {script: all, links: 2},
+		"one is missing":      {script: "create B; link A east/X", named: `from "B" to "IceStorm/X";`, links: 2},
+		"two are missing":     {script: "create A B", named: `from "A" to "east/X" and 1 more;`, links: 2},
+		"one matches":         {script: "create A B", match: []string{"B"}, named: `from "B" to "IceStorm/X";`, links: 2},
+		"only topics":         {script: "create A B", only: []string{"topics"}, links: 2},
+		"its topic is pruned": {script: "link A east/X", links: 1},
+	} {
+		w := newFixture(t)
+		w.ApplyFiles(t, apitest.Files("g", all))
+
+		req := apitest.Pruning(apitest.Files("g", c.script))
+		req.Only = c.only
+		req.Match = c.match
+		got := w.ApplyFiles(t, req).Warnings
+
+		if c.named == "" && got != nil {
+			t.Errorf("%s: got the warnings %q", name, got)
+		}
+		if c.named != "" && (len(got) != 1 || !strings.Contains(got[0], c.named)) {
+			t.Errorf("%s: got the warnings %q, want one with %q", name, got, c.named)
+		}
+		if links, _ := w.group.View().Graph.Totals(); links != c.links {
+			t.Errorf("%s: %d links remain, want %d", name, links, c.links)
 		}
 	}
 }
@@ -65,6 +99,9 @@ func TestApplyRefusesBadAddresses(t *testing.T) {
 	w := configured(t)
 	for script, want := range map[string]string{
 		"link A Old/X --at":                          "it is empty",
+		"link A Old/X --at tcp -h h -p 1":            "write --at",
+		`link A Old/X --at="tcp -h h -p 1"`:          "write --at",
+		"link A Old/X --at @ a":                      "write --at",
 		"link A Old/X --at h:1":                      "is not an address",
 		"link A Old/X --at @a --at @b":               "given twice",
 		"link A Old/X --at @a; link A Old/X --at @b": "another --at",

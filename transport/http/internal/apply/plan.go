@@ -83,6 +83,15 @@ func (p *applyPlan) warn(format string, args ...any) {
 // prunes reports whether something that the files do not name is removed, and if so counts it. topic is a topic's
 // name, the source of a link, or the topic of a queue group.
 func (p *applyPlan) prunes(kind, topic string) bool {
+	if !p.inPruneScope(kind, topic) {
+		return false
+	}
+	p.pruned[kind]++
+	return true
+}
+
+// inPruneScope reports whether the request prunes that kind for that topic.
+func (p *applyPlan) inPruneScope(kind, topic string) bool {
 	if !p.req.Prune || len(p.req.Only) > 0 && !slices.Contains(p.req.Only, kind) {
 		return false
 	}
@@ -92,7 +101,6 @@ func (p *applyPlan) prunes(kind, topic string) bool {
 			return false
 		}
 	}
-	p.pruned[kind]++
 	return true
 }
 

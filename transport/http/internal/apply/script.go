@@ -117,6 +117,9 @@ func parseLink(words []script.Word) (api.NewLink, error) {
 		return api.NewLink{}, err
 	}
 	req, err := parseEndsAndCost(words)
+	if err != nil && address != nil && isFragment(*address) {
+		return req, fmt.Errorf(`%w; write --at "ADDRESS", with the space and the quotes`, err)
+	}
 	if err != nil || address == nil {
 		return req, err
 	}
@@ -124,6 +127,9 @@ func parseLink(words []script.Word) (api.NewLink, error) {
 	_, err = linktarget.Ice(req)
 	return req, err
 }
+
+// isFragment reports whether an address is one word, and so may be the start of one that was not quoted as a whole.
+func isFragment(address string) bool { return len(strings.Fields(address)) == 1 }
 
 func parseEndsAndCost(words []script.Word) (api.NewLink, error) {
 	messages, texts, err := cutMessages(words)
