@@ -23,7 +23,7 @@ type Discard struct {
 	Receiver string
 	// Events counts the waiting events and those in flight.
 	Events int
-	// Cause is ErrTopicGone, ErrReceiverGone, ErrOtherCluster, or the failure for which this node removed the receiver.
+	// Cause is or wraps ErrTopicGone, ErrReceiverGone, ErrOtherCluster, or the failure for which this node removed the receiver.
 	Cause error
 	// Durable is set if the events were acknowledged under a durable policy.
 	Durable bool

@@ -123,6 +123,9 @@ func (r pastRemovals) isGroup(d Discard) bool {
 	return d.Durable && named
 }
 
+// errLinkMoved is the cause for the events that a link's old receiver had in flight.
+var errLinkMoved = fmt.Errorf("%w from its old address", ErrReceiverGone)
+
 // cause explains a discard. The hub knows only that a receiver is gone, unless it removed the receiver itself.
 // requested is true only if a user is known to have asked for the removal.
 func (r pastRemovals) cause(d Discard) (text string, requested bool) {
@@ -133,6 +136,8 @@ func (r pastRemovals) cause(d Discard) (text string, requested bool) {
 		return "this node now belongs to another cluster", false
 	case errors.Is(d.Cause, ErrTopicGone):
 		what, by = "the topic was destroyed", r.topics[d.TopicID]
+	case errors.Is(d.Cause, errLinkMoved):
+		return "they were in flight when the link moved, and may have reached its old address", false
 	case !errors.Is(d.Cause, ErrReceiverGone):
 		return fmt.Sprintf("it was removed after a failure: %v", d.Cause), false
 	case r.isLink(d):

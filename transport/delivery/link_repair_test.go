@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,6 +29,26 @@ func TestMovedLinkSendsItsBacklogWithoutANewEvent(t *testing.T) {
 		}
 		run.opener.setFail("topic.x", nil)
 		run.expect(t, "topic.x", want)
+	})
+}
+
+func TestEventInFlightAtAMoveIsNotBlamedOnARemoval(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := retryForeverGroup()
+		var discarded discards
+		h := start(t, Config{Group: g, Opener: &pollingOpener{}, Discarded: discarded.add})
+		id := topics.Identity{Name: "topic.x"}
+		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: id, Proxy: []byte("one")}})
+		syncedRun{Hub: h}.publish("a", 0, 3, 8)
+		linkReceiver(h).Take(nil, 1, 1<<20)
+
+		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: id, Proxy: []byte("two")}, Replace: true})
+		h.sweep()
+		virtual.Wait()
+
+		if got := discarded.list; len(got) != 1 || got[0].Events != 1 || !errors.Is(got[0].Cause, errLinkMoved) {
+			t.Errorf("discards = %+v, want one event of a moved link", got)
+		}
 	})
 }
 

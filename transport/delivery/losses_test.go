@@ -184,6 +184,7 @@ func TestCauseNamesTheChangeThatRemovedTheReceiver(t *testing.T) {
 		{Discard{Topic: "A", Receiver: "c/dead", Cause: gone}, "it was removed as dead", false},
 		{Discard{Topic: "A", Receiver: "c/dead", Cause: errors.New("timeout")}, "it was removed after a failure: timeout", false},
 		{Discard{Link: true, Serial: 4, Cause: gone}, "the link was removed (unlink)", true},
+		{Discard{Link: true, Cause: errLinkMoved}, "they were in flight when the link moved, and may have reached its old address", false},
 		{Discard{Serial: 4, Cause: gone}, "the link was removed (unlink)", true},
 		{Discard{TopicID: 2, Cause: ErrTopicGone}, "the topic was destroyed (apply)", true},
 		{Discard{TopicID: 3, Cause: ErrTopicGone}, "the topic was destroyed", true},

@@ -102,7 +102,12 @@ func (t *Topic) replace(old, r *Receiver) {
 		}
 		r.succeed(old)
 	}
-	t.drop(old, ErrReceiverGone)
+
+	cause := ErrReceiverGone
+	if old.link {
+		cause = errLinkMoved
+	}
+	t.drop(old, cause)
 }
 
 // succeed takes the events and counts of a receiver that is about to be closed, in exchange for an empty log.
