@@ -137,6 +137,8 @@ type Config struct {
 	// FindIceTopic looks up the target of a link that has an address, and reports whether it belongs to this cluster.
 	// If nil, only scripts can make such links.
 	FindIceTopic func(ctx context.Context, topic *proto.Proxy) (local bool, err error)
+	// IceLinkWarning, if set, returns the value of api.Link.Warning for a link to that topic.
+	IceLinkWarning func(ctx context.Context, topic *proto.Proxy) string
 	// Figures provides delivery stats. If nil, responses omit them.
 	Figures Figures
 	// Redeliver gives an event that was set aside to one recipient; see [delivery.Topic.Redeliver]. If nil, such events

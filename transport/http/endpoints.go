@@ -76,7 +76,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		topics:  &topicService{replica: r, figures: c.Figures, planner: plans},
 		groups:  &groupService{replica: r, planner: plans, clients: c.Clients, workers: c.Workers},
 		links: &linkService{replica: r, clusters: clusters, figures: c.Figures, planner: plans, sizeMax: c.EventSizeMax,
-			findIceTopic: c.FindIceTopic},
+			findIceTopic: c.FindIceTopic, warnOfIceLink: c.IceLinkWarning},
 		clusters: &clusterService{replica: r, clusters: clusters},
 		scripts:  &applyService{replica: r, routes: routes, planner: plans, grants: grants},
 		imports:  &importService{replica: r, readOldManager: c.OldManager, export: c.ExportIceStorm},

@@ -28,7 +28,8 @@ type linkService struct {
 	planner  *planner
 	sizeMax  int // this node's message size limit; 0 if unknown
 
-	findIceTopic func(context.Context, *proto.Proxy) (local bool, err error) // may be nil
+	findIceTopic  func(context.Context, *proto.Proxy) (local bool, err error) // may be nil
+	warnOfIceLink func(context.Context, *proto.Proxy) string                  // may be nil
 }
 
 // list returns links, sorted by source and then by creation. Links that leave the graph include this node's stats.
@@ -94,7 +95,11 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 		return api.Link{From: req.From, To: plan.MessagesName(op.Remote.Messages), Cost: req.Cost, Remote: api.ToMessages}, nil
 	}
 	if icelink.Is(op.Remote) {
-		return plan.LinkValue(s.replica.View(), op.From, topics.Link{Remote: op.Remote, Cost: op.Cost}), nil
+		link := plan.LinkValue(s.replica.View(), op.From, topics.Link{Remote: op.Remote, Cost: op.Cost})
+		if req.At != "" { // a change of the cost alone must not wait for the server
+			link.Warning = s.iceLinkWarning(ctx, op.Remote)
+		}
+		return link, nil
 	}
 	to := req.To
 	if req.Cluster != "" {

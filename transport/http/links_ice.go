@@ -3,6 +3,8 @@ package http
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -65,14 +67,42 @@ func (s *linkService) iceLinkOp(ctx context.Context, v *fsm.View, req api.NewLin
 	if err := v.Permits(permissionsIn(ctx), op); err != nil {
 		return op, err
 	}
-	if old := v.Graph.FindLink(op.From, target.Identity); old != nil && old.Remote == nil {
+
+	old := v.Graph.FindLink(op.From, target.Identity)
+	if old != nil && old.Remote == nil {
 		return op, errorf(api.InUse, "topic %q is linked to this cluster's topic %q, which has the same Ice identity; unlink that first",
 			op.From, topics.TopicName(target.Identity))
 	}
 	if _, _, err := v.Simulate(op); err != nil {
-		return op, err
+		return op, explainOtherAddress(old, target, err)
 	}
 	return op, s.checkIceTarget(ctx, linktarget.Name(v, "", target), target)
+}
+
+// explainOtherAddress extends the refusal of a link whose namesake, old, leads elsewhere. The user may want a second link,
+// and replacing the first would give its backlog to the wrong server.
+func explainOtherAddress(old *topics.Link, target *topics.Remote, err error) error {
+	refusal := wireError(err)
+	if refusal.Kind != api.LinkExists || icelink.Address(old.Remote) == icelink.Address(target) {
+		return err
+	}
+
+	where := "a registered cluster"
+	if icelink.Is(old.Remote) {
+		where = strconv.Quote(icelink.Address(old.Remote))
+	}
+	refusal.Message += fmt.Sprintf(", and leads to %s; a second server needs another instance or topic name", where)
+	return refusal
+}
+
+// iceLinkWarning returns the value of api.Link.Warning.
+func (s *linkService) iceLinkWarning(ctx context.Context, target *topics.Remote) string {
+	if s.warnOfIceLink == nil {
+		return ""
+	}
+	ctx, cancel := withLookupLimit(ctx)
+	defer cancel()
+	return s.warnOfIceLink(ctx, new(icelink.Proxy(target)))
 }
 
 // checkIceTarget returns an error unless another server has the target.

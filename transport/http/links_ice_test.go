@@ -60,6 +60,8 @@ func TestRefusedAddressChangesNothingAndIsCalledOnlyIfPermitted(t *testing.T) {
 			{"root", replace + `"to":"7/1","messages":true,"at":"@two"}`, "not to both", 0},
 			{"root", replace + `"to":"IceStorm/secret","at":"@two"}`, "same Ice identity", 0},
 			{"root", `/v1/links {"from":"a.x","to":"Old/X","at":"@two"}`, "link_exists", 0},
+			{"root", `/v1/links {"from":"a.x","to":"Old/X","at":"@two"}`, `leads to '@ one'; a second server needs`, 0},
+			{"root", `/v1/links {"from":"a.x","to":"Old/X","at":"@one"}`, `link exists"`, 0},
 			{"root", `/v1/links {"from":"a.x","to":"Old/X"}`, "link_exists", 0},
 			{"root", `/v1/links/batch {"changes":[{"op":"link","from":"a.x","to":"a.x","at":"@two"}]}`, "only local topics", 0},
 			{"reader", replace + `"to":"Old/X","at":"@two"}`, "needs the role operate", 0},
@@ -97,6 +99,20 @@ func TestIceLinkKeepsItsSerialWhenItsCostOrAddressChanges(t *testing.T) {
 	}
 	if got := w.withToken(t, "root", "GET /v1/history"); !strings.Contains(got, "with cost 7 at '@ two', was 7 at '@ one'") {
 		t.Errorf("the history lacks the addresses: %s", got)
+	}
+}
+
+func TestOnlyALinkWithAnAddressIsCheckedForAWarning(t *testing.T) {
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) {
+		c.FindIceTopic = new(iceServers).find
+		c.IceLinkWarning = func(_ context.Context, topic *proto.Proxy) string { return "about " + topic.AdapterID }
+	})
+	const link = `POST /v1/links {"from":"a.x","to":"Old/X",`
+	if got := w.withToken(t, "root", link+`"at":"@one"}`); !strings.Contains(got, "about one") {
+		t.Errorf("a new link: got %s", got)
+	}
+	if got := w.withToken(t, "root", link+`"cost":7,"replace":true}`); strings.Contains(got, "about") {
+		t.Errorf("a new cost: got %s", got)
 	}
 }
 

@@ -53,6 +53,9 @@ type Link struct {
 	// LowerSizeMax is set in the response to a new link if the other cluster has a lower message size limit than the
 	// responding node. It is that cluster's limit, in bytes.
 	LowerSizeMax int `json:"lower_size_max,omitempty"`
+	// Warning is set in the response to a link with an address if the endpoints that its target publishes for events are
+	// unusable, or carry plaintext although the address has ssl or wss.
+	Warning string `json:"warning,omitempty"`
 	// Figures holds the responding node's stats for a link that leaves the cluster or leads to RMR messages. Its state
 	// shows whether the target is reachable. It is set only when links are listed.
 	*Figures

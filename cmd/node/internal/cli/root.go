@@ -213,6 +213,9 @@ func checkArgs(c *command.Spec, flags *pflag.FlagSet, args []string) error {
 		if len(args) > 0 {
 			hint = synonymHint(c.Path(), args[0])
 		}
+		if c.Path() == "link" && flags.Changed("at") && len(args) > c.Max {
+			hint = `; write --at "ADDRESS", with the space and the quotes`
+		}
 		if len(args) == 1 {
 			count = "1 argument"
 		}

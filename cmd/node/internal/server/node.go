@@ -281,6 +281,7 @@ func (n *Node) makeHTTP() error {
 		MemberCertificates: n.keeper.MemberCertificates,
 
 		OldManager: readRtmgr, ExportIceStorm: n.exportIceStorm, FindIceTopic: n.findIceTopic,
+		IceLinkWarning: n.sender.LinkWarning,
 
 		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax, Redeliver: n.redeliver, Absence: n.absence,
 		StrictCost: n.options.IceService.Version.StrictCost,

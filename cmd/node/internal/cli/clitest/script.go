@@ -86,7 +86,8 @@ func cmdCode(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 // cmdNode implements "node NAME [FLAGS...]". It starts a node with its data in $WORK/NAME, and sets FLOE_ADDR,
-// $NAME_HTTP, $NAME_PEER, $NAME_ICE, $NAME_RMR and $NAME_METRICS. If --http uses TLS, FLAGS must include --metrics.
+// $NAME_HTTP, $NAME_PEER, $NAME_ICE, $NAME_ICE_PORT, $NAME_RMR and $NAME_METRICS. If --http uses TLS, FLAGS must include
+// --metrics.
 func cmdNode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: node NAME [FLAGS...]")
@@ -111,6 +112,7 @@ func cmdNode(ts *testscript.TestScript, neg bool, args []string) {
 	if !slices.Contains(args, "--ice") {
 		port, _ := AwaitMatch(&r.Out, `listening for ice +\S+:(\d+)`, nil)
 		ts.Setenv(name+"_ICE", "tcp -h 127.0.0.1 -p "+port)
+		ts.Setenv(name+"_ICE_PORT", port)
 	}
 	ts.Setenv(name+"_METRICS", address)
 	if !slices.Contains(args, "--rmr") {

@@ -116,12 +116,20 @@ func (s *Session) printPlan(p api.Plan) {
 
 // PrintChanges prints the changes of the graph, the lines of an export that go and come, and the losses.
 func (s *Session) PrintChanges(graph []api.Change, removed, added []string, losses []api.Loss) {
+	type ends struct{ from, to string }
+	unlinked := map[ends]bool{}
 	for _, c := range graph {
-		c.From, c.To = markSpaces(c.From), markSpaces(c.To)
+		if c.Op == "unlink" {
+			unlinked[ends{c.From, c.To}] = true
+		}
+		c.From = markSpaces(c.From)
+		c.To = markSpaces(c.To)
 		s.Linef("%s", ChangeText(c))
 	}
 	s.PrintDiff(removed, added, "")
+
 	for _, l := range losses {
+		l.Links = slices.DeleteFunc(slices.Clone(l.Links), func(to string) bool { return unlinked[ends{l.Topic, to}] })
 		s.printLostReceivers(l)
 	}
 }

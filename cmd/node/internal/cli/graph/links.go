@@ -88,6 +88,9 @@ func runLink(ctx context.Context, s *command.Session, c *command.Call) error {
 	if link.EndsDurability {
 		s.PrintWarnings([]string{link.DurabilityWarning()})
 	}
+	if link.Warning != "" {
+		s.PrintWarnings([]string{link.Warning})
+	}
 	if req.At != "" {
 		return withAddressHint(err)
 	}
@@ -97,7 +100,8 @@ func runLink(ctx context.Context, s *command.Session, c *command.Call) error {
 // withAddressHint explains the refusal of a link with --at.
 func withAddressHint(err error) error {
 	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.LinkExists {
-		return &api.Error{Kind: refused.Kind, Message: refused.Message + "; --replace changes its cost and address"}
+		const hint = "; --replace changes this link's cost and address, and its backlog follows"
+		return &api.Error{Kind: refused.Kind, Message: refused.Message + hint}
 	}
 	return explainUnknownFlag(err, "at")
 }

@@ -1,0 +1,60 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"floe/transport/ice/proto"
+)
+
+// LinkWarning describes what a user would not expect of a link to topic, whose events go to the endpoints that its server
+// publishes and not to those of the proxy. It returns "" if all is well or the server does not respond.
+func (c *Client) LinkWarning(ctx context.Context, topic *proto.Proxy) string {
+	publisher, err := c.LinkProxy(ctx, topic)
+	if err != nil {
+		return ""
+	}
+	r, err := c.route(ctx, &publisher, 0, failFast)
+	if err != nil {
+		return fmt.Sprintf("this node cannot locate the target's Publish adapter, so the link's events will wait: %.500v", err)
+	}
+
+	warnings := []string{plaintextWarning(topic, r.addresses), loopbackWarning(topic, r.addresses)}
+	return strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; also, ")
+}
+
+func plaintextWarning(topic *proto.Proxy, published []address) string {
+	given, _ := Selection{}.usable(topic) // an indirect proxy has none
+	expectsEncryption := topic.Secure || slices.ContainsFunc(given, address.secure)
+
+	switch {
+	case !expectsEncryption, !slices.ContainsFunc(published, address.plain):
+		return ""
+	case !slices.ContainsFunc(published, address.secure):
+		return "the link will carry plaintext, because the target's Publish adapter has no ssl or wss endpoint"
+	case !alwaysEncrypted(topic):
+		return "the link may carry plaintext, because its address also has an unencrypted endpoint"
+	}
+	return ""
+}
+
+// loopbackWarning also warns if the proxy has another address of this host, because other nodes may send events too.
+func loopbackWarning(topic *proto.Proxy, published []address) string {
+	given, _ := Selection{}.usable(topic) // an indirect proxy has none
+	if !slices.ContainsFunc(given, address.beyondLoopback) || slices.ContainsFunc(published, address.beyondLoopback) {
+		return ""
+	}
+	return "the target publishes only loopback addresses for events, which no other host can reach; " +
+		"change the Endpoints or PublishedEndpoints of its Publish adapter"
+}
+
+func (a address) beyondLoopback() bool {
+	ip, err := netip.ParseAddr(a.host)
+	if err != nil {
+		return a.host != "localhost"
+	}
+	return !ip.IsLoopback()
+}

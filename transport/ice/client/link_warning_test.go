@@ -1,0 +1,62 @@
+package client
+
+import (
+	"strings"
+	"testing"
+
+	"floe/scripts/floetest/memnet"
+	"floe/transport/delivery"
+	"floe/transport/ice/proto"
+)
+
+func TestLinkWarningsCompareTheAddressWithThePublishedEndpoints(t *testing.T) {
+	const tcp, ssl, loopback = ":tcp -h far -p 1", ":ssl -h far -p 2", ":tcp -h 127.0.0.1 -p 1"
+	parse := func(address string) *proto.Proxy {
+		p, err := proto.ParseProxy("x " + address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &p
+	}
+	for _, c := range []struct{ given, published, want string }{
+		{given: tcp, published: tcp},
+		{given: ssl, published: ssl + tcp},
+		{given: ssl + tcp, published: ssl},
+		{given: "-s" + ssl + tcp, published: ssl + tcp},
+		{given: ssl, published: tcp, want: "will carry plaintext"},
+		{given: "-s @adapter", published: tcp, want: "will carry plaintext"},
+		{given: ":wss -h far -p 2", published: ":ws -h far -p 1", want: "will carry plaintext"},
+		{given: ssl + tcp, published: ssl + tcp, want: "may carry plaintext"},
+		{given: loopback, published: loopback},
+		{given: tcp, published: loopback + tcp},
+		{given: tcp, published: loopback + ":tcp -h localhost -p 1", want: "only loopback"},
+	} {
+		published, err := Selection{}.usable(parse(c.published))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := plaintextWarning(parse(c.given), published) + loopbackWarning(parse(c.given), published)
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestLinkWarningReportsAPublisherThatCannotBeLocated(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		far := newServer(t)
+		topic := proxyTo(proto.Twoway, far.endpoint())
+		client := newFixture(t, Config{}, delivery.Config{}).client
+		warningFor := func(publisher proto.Proxy) string {
+			far.set(func(s *server) { s.result = func(*proto.Request) []byte { return proxyEncaps(publisher) } })
+			return client.LinkWarning(t.Context(), &topic)
+		}
+		wantEqual(t, warningFor(topic), "")
+
+		indirect := proxyTo(proto.Twoway)
+		indirect.AdapterID = "Far.Publish"
+		if got := warningFor(indirect); !strings.Contains(got, "cannot locate") {
+			t.Errorf("got %q", got)
+		}
+	})
+}
