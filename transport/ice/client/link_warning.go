@@ -13,16 +13,20 @@ import (
 // LinkWarning describes what a user would not expect of a link to topic, whose events go to the endpoints that its server
 // publishes and not to those of the proxy. It returns "" if all is well or the server does not respond.
 func (c *Client) LinkWarning(ctx context.Context, topic *proto.Proxy) string {
-	publisher, err := c.LinkProxy(ctx, topic)
+	direct, err := c.LinkTarget(ctx, topic)
 	if err != nil {
 		return ""
 	}
-	r, err := c.route(ctx, &publisher, 0, failFast)
+	publisher, err := c.LinkProxy(ctx, direct)
+	if err != nil {
+		return ""
+	}
+	published, _, err := c.locator.currentAddresses(ctx, &publisher)
 	if err != nil {
 		return fmt.Sprintf("this node cannot locate the target's Publish adapter, so the link's events will wait: %.500v", err)
 	}
 
-	warnings := []string{plaintextWarning(topic, r.addresses), loopbackWarning(topic, r.addresses)}
+	warnings := []string{plaintextWarning(topic, published), loopbackWarning(topic, published)}
 	return strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; also, ")
 }
 
