@@ -129,17 +129,28 @@ func (c Command) Encode() ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-// EncodeFor is like Encode, but compresses [StageRoutes] commands if the cluster version allows it. They repeat a few
-// names many times, and the log database rewrites each entry along with the next two or three.
+// EncodeFor is like Encode, but compresses the commands of a large load if the cluster version allows it. They repeat a
+// few names many times, and the log database rewrites each entry along with the next two or three.
 func (c Command) EncodeFor(version uint32) ([]byte, error) {
 	b, err := c.Encode()
-	if _, part := c.Op.(StageRoutes); err != nil || !part || version < Version3 {
+	if err != nil || !isLargeLoad(c.Op) || version < Version3 {
 		return b, err
 	}
 	if block := snappy.Encode(nil, b[1:]); len(block) < len(b) {
 		return append([]byte{formatSnappy}, block...), nil
 	}
 	return b, nil
+}
+
+// isLargeLoad reports whether op is a part of a large load of routes, or all of it.
+func isLargeLoad(op Op) bool {
+	switch o := op.(type) {
+	case StageRoutes:
+		return true
+	case ChangeRoutes:
+		return sizeOf(o.Blocks) > partSize
+	}
+	return false
 }
 
 func formatOf(op Op) byte {

@@ -215,6 +215,21 @@ func TestStageRoutesIsCompressedFromVersion3(t *testing.T) {
 	}
 }
 
+func TestChangeRoutesIsCompressedOnlyIfItExceedsOnePart(t *testing.T) {
+	for routes, want := range map[int]bool{100: false, 10_000: true} {
+		c := fsm.Command{Op: fsm.ChangeRoutes{Blocks: trimmedBlocks(manyRoutes(routes, 1))}}
+		plain, err := c.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		encoded, err := c.EncodeFor(fsm.Version3)
+		if compressed := len(encoded) < len(plain); err != nil || compressed != want {
+			t.Errorf("%d routes: compressed = %v, want %v (error %v)", routes, compressed, want, err)
+		}
+	}
+}
+
 func TestResultEncodingRoundTrip(t *testing.T) {
 	want := fsm.Result{Index: 4, Parts: []fsm.Result{{Topic: 3}, {Serial: 5, Count: 1}}, Refused: &fsm.Refusal{Kind: topics.ErrExists, Name: "a", Detail: "d", Part: 2}}
 	b, err := want.Encode()

@@ -1,6 +1,7 @@
 // Package routeload loads route tables and MEID maps of any size into a cluster. An update that fits in one log entry
 // is proposed as one command. A larger one is staged in parts and then committed by a final command, so other changes
-// can run in between while readers still see it atomically. Start with [Loader.Load].
+// can run in between while readers still see it atomically. Any route change drops the staged parts, so the
+// update is then proposed as one compressed command, if that is small enough. Start with [Loader.Load].
 package routeload
 
 import (
@@ -16,6 +17,13 @@ import (
 
 // maxAttempts limits how often a large load is attempted when concurrent route changes invalidate it.
 const maxAttempts = 5
+
+// maxUnstaged is the size in bytes of the largest command that replaces a dropped load. Other changes wait while it is
+// replicated, for about 1.4 s at 6 Mbit/s.
+const maxUnstaged = 1 << 20
+
+var errKeepsChanging = &fsm.Refusal{Kind: fsm.ErrNoLoad,
+	Detail: "other changes of routes or MEIDs kept interrupting this large load; pause them, and load it again"}
 
 // Group gives access to the replicated state. *cluster.Node implements it.
 type Group interface {
@@ -55,14 +63,29 @@ func (l *Loader) Load(ctx context.Context, u routing.Update, c fsm.Condition, fr
 		stages[i] = fsm.StageRoutes{Part: i, Blocks: part}
 	}
 	stages[0].MEIDs = fsm.MEIDsNamed(blocks)
-	var err error
-	for range maxAttempts {
-		var r fsm.Result
-		if r, err = l.stageAndCommit(ctx, stages, c, from); !errors.Is(err, fsm.ErrNoLoad) {
+
+	unstaged := fsm.ChangeRoutes{Blocks: blocks, If: c}
+	for attempt := range maxAttempts {
+		r, err := l.stageAndCommit(ctx, stages, c, from)
+		if !errors.Is(err, fsm.ErrNoLoad) {
 			return r, err
 		}
+		if attempt == 0 && l.fitsOneCommand(ctx, unstaged) {
+			return l.group.Propose(ctx, unstaged, from)
+		}
 	}
-	return fsm.Result{}, err
+	return fsm.Result{}, errKeepsChanging
+}
+
+// fitsOneCommand reports whether op is known to take at most maxUnstaged bytes in this cluster's log.
+func (l *Loader) fitsOneCommand(ctx context.Context, op fsm.ChangeRoutes) bool {
+	v, err := l.group.Read(ctx)
+	if err != nil {
+		return false
+	}
+
+	encoded, err := fsm.Command{Op: op}.EncodeFor(v.Version)
+	return err == nil && len(encoded) <= maxUnstaged
 }
 
 func (l *Loader) stageAndCommit(ctx context.Context, stages []fsm.StageRoutes, c fsm.Condition, from string) (fsm.Result, error) {

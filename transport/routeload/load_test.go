@@ -78,11 +78,38 @@ func TestLoadAppliesSmallAndLargeTables(t *testing.T) {
 func TestLargeLoadRestartsAfterConcurrentChange(t *testing.T) {
 	g := newGroup()
 	beforeSecondPart(g, sync.OnceValue(func() error { return assign(g, "e1:1") }))
-	r, err := routeload.New(g).Load(t.Context(), update(t, table(30_000)), fsm.Condition{}, "")
-	if err != nil || r.Routes != 30_000 || r.MEIDs != 1 {
+	r, err := routeload.New(g).Load(t.Context(), update(t, table(tooManyForOneCommand)), fsm.Condition{}, "")
+	if err != nil || r.Routes != tooManyForOneCommand || r.MEIDs != 1 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
+
+func TestLargeLoadSucceedsWhileMEIDsKeepMovingUnlessItHasACondition(t *testing.T) {
+	g := fakecluster.New(fsm.New(fsm.Config{}))
+	if _, err := g.Commit(fsm.Init{ClusterID: "c", Version: fsm.Version3}); err != nil {
+		t.Fatal(err)
+	}
+	moves := 0
+	beforeSecondPart(g, func() error {
+		moves++
+		return assign(g, fmt.Sprintf("e%d:1", moves))
+	})
+	u := update(t, table(100_000))
+
+	_, err := routeload.New(g).Load(t.Context(), u, fsm.AtVersion(0), "")
+	if !errors.Is(err, fsm.ErrRoutesChanged) {
+		t.Errorf("with a condition: error = %v, want ErrRoutesChanged", err)
+	}
+
+	r, err := routeload.New(g).Load(t.Context(), u, fsm.Condition{}, "")
+	owner, _ := g.View().Routes.Loaded.MEIDs.Owner("g1")
+	if err != nil || r.Routes != 100_000 || owner != "e2:1" {
+		t.Errorf("got %+v, the owner %q and the error %v", r, owner, err)
+	}
+}
+
+// tooManyForOneCommand is a number of routes that take over 1 MiB in the cluster of newGroup, which does not compress.
+const tooManyForOneCommand = 40_000
 
 func TestAbandonedLargeLoadChangesNothing(t *testing.T) {
 	needs.Time(t)
@@ -92,8 +119,8 @@ func TestAbandonedLargeLoadChangesNothing(t *testing.T) {
 		n++
 		return assign(g, fmt.Sprintf("e%d:1", n))
 	})
-	_, err := routeload.New(g).Load(t.Context(), update(t, table(30_000)), fsm.Condition{}, "")
-	if !errors.Is(err, fsm.ErrNoLoad) || n != 5 || g.View().Routes.Loaded.Table.Len() != 0 {
+	_, err := routeload.New(g).Load(t.Context(), update(t, table(tooManyForOneCommand)), fsm.Condition{}, "")
+	if !errors.Is(err, fsm.ErrNoLoad) || !strings.Contains(err.Error(), "pause them") || n != 5 || g.View().Routes.Loaded.Table.Len() != 0 {
 		t.Errorf("after %d tries: %v", n, err)
 	}
 
