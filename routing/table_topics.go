@@ -1,5 +1,10 @@
 package routing
 
+import (
+	"iter"
+	"slices"
+)
+
 // RouteToTopic returns the lowest key with an entry that leads to a topic, and whether there is one. It reads only the
 // shards that have changed since the last call.
 func (t *Table) RouteToTopic(name string) (lowest Key, found bool) {
@@ -15,6 +20,35 @@ func (t *Table) RouteToTopic(name string) (lowest Key, found bool) {
 		}
 	}
 	return lowest, found
+}
+
+// TopicEntries yields the entries that lead to a topic, in no particular order. It skips the shards that have none.
+func (t *Table) TopicEntries() iter.Seq[*Entry] {
+	return func(yield func(*Entry) bool) {
+		if t.Len() == 0 {
+			return
+		}
+
+		for _, s := range &t.shards {
+			if s == nil || len(s.topicRoutes()) == 0 {
+				continue
+			}
+			for _, r := range s.all() {
+				for _, e := range r.entries {
+					if slices.ContainsFunc(e.Groups, containsTopic) && !yield(e) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+func containsTopic(group []string) bool {
+	return slices.ContainsFunc(group, func(member string) bool {
+		_, isTopic := Topic(member)
+		return isTopic
+	})
 }
 
 // topicRoutes returns the lowest key that leads to each topic. The shard must belong to a committed table.

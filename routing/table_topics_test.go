@@ -1,6 +1,9 @@
 package routing
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestRouteToTopicReturnsTheLowestKeyOfEachVersion(t *testing.T) {
 	apply := func(s State, records ...Record) State {
@@ -25,5 +28,16 @@ func TestRouteToTopicReturnsTheLowestKeyOfEachVersion(t *testing.T) {
 		if key, found := table.RouteToTopic("h:1"); found {
 			t.Errorf("found %v for an endpoint", key)
 		}
+	}
+}
+
+func TestTopicEntriesYieldsOnlyEntriesWithATopic(t *testing.T) {
+	s, _, err := State{}.Apply(Parse("newrt|start\nmse|100|-1|a:1\nmse|100,s:1|-1|a:1;topic:A\nmse|101|-1|a:1\nnewrt|end\n", Options{}).Update)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got := slices.Collect(s.Table.TopicEntries()); len(got) != 1 || got[0].String() != "mse|100,s:1|-1|a:1;topic:A" {
+		t.Errorf("got %v", got)
 	}
 }

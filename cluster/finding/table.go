@@ -98,7 +98,7 @@ var table = []Entry{
 		Code:    Routes,
 		Meaning: "A route file or `--nbi-config` is not in force, routes are missing, or `--probe` cannot withdraw endpoints.",
 		Risk:    "RMR messages follow old routes, or have none.",
-		Remedy:  "Run `floe status`. Correct the file that it names; `--nbi-config` then needs a restart.",
+		Remedy:  "Run `floe status`. Correct the file or open the listener that it names; `--nbi-config` then needs a restart.",
 	},
 	{
 		Code:    AppUnreachable,

@@ -242,6 +242,7 @@ func Findings(v *fsm.View) (all finding.List) {
 		all.Add(finding.AppUnreachable, "RMR applications have not acknowledged a route table; they may be down, or run with "+
 			"RMR_RTG_SVC=-1 (see floe routes apps): "+brief.Join(waiting, ", "))
 	}
+	reportOmittedTopics(v, &all)
 	blocking := blockingReceivers(v)
 	withdrawn := slices.DeleteFunc(slices.Clone(v.Routes.Facts.Unreachable()), func(e string) bool { return slices.Contains(blocking, e) })
 	if len(withdrawn) > 0 {

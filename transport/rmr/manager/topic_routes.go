@@ -1,0 +1,60 @@
+package manager
+
+import (
+	"maps"
+	"slices"
+
+	"floe/cluster/finding"
+	"floe/fsm"
+	"floe/routing"
+	"floe/transport/internal/appaddr"
+	"floe/transport/internal/brief"
+)
+
+// reportOmittedTopics adds a problem if the apps' tables lack routes to topics, because no listener takes those messages.
+func reportOmittedTopics(v *fsm.View, all *finding.List) {
+	if len(v.Apps) == 0 || v.Distribution.Standby || anyMemberHas(v, topicListener) {
+		return
+	}
+
+	canRelay := anyMemberHas(v, relayListener)
+	isServed := servedSenders(v.Apps)
+	omitted := map[string]bool{}
+	for e := range v.Routes.State().Table.TopicEntries() {
+		relayed := canRelay && v.Distribution.Relay.On(e.Key.MType)
+		applies := e.General() || slices.ContainsFunc(e.Senders, isServed)
+		if relayed || !applies {
+			continue
+		}
+		for _, member := range slices.Concat(e.Groups...) {
+			if name, isTopic := routing.Topic(member); isTopic {
+				omitted[name] = true
+			}
+		}
+	}
+
+	if len(omitted) > 0 {
+		all.Add(finding.Routes, "topics get no messages from RMR applications, because no node has the listener rmr-topics; "+
+			"open it (--listeners, --rmr-topics), or remove their routes: "+brief.Join(slices.Sorted(maps.Keys(omitted)), ", "))
+	}
+}
+
+func anyMemberHas(v *fsm.View, listener string) bool {
+	return slices.ContainsFunc(v.Members, func(m fsm.Member) bool { return m.Address(listener) != "" })
+}
+
+// servedSenders returns a function that reports whether a sender in a route is one of apps.
+func servedSenders(apps []fsm.App) func(sender string) bool {
+	endpoints := map[string]bool{}
+	hosts := map[string]bool{} // of the apps whose data port is unknown
+	for _, a := range apps {
+		if appaddr.IsListener(a) {
+			hosts[appaddr.Host(a.Name)] = true
+		}
+		for _, endpoint := range endpointsOf(a.Name, a.Control) {
+			endpoints[endpoint] = true
+		}
+	}
+
+	return func(sender string) bool { return endpoints[sender] || hosts[appaddr.Host(sender)] }
+}
