@@ -59,7 +59,7 @@ const (
 	GluedComment   Code = "glued-comment"   // # without a preceding space, which RMR treats as data
 	CommentBar     Code = "comment-bar"     // | in a comment, after which RMR resumes parsing
 	BadText        Code = "text"            // a NUL byte, invalid UTF-8, or empty input
-	StrayBlank     Code = "stray-blank"     // white space that floe trims but RMR would keep
+	StrayBlank     Code = "stray-blank"     // white space that RMR would take as part of a name
 	Duplicate      Code = "duplicate"       // a later record replaces an earlier one
 	Shadowed       Code = "shadowed"        // an entry that can never match
 	OldRecord      Code = "rte"             // the older form of mse

@@ -297,6 +297,9 @@ func (p *parser) meids(b *openBlock, r *Record, f field) {
 	if stray {
 		p.warn(f, StrayBlank, "MEIDs are not separated by single spaces, so RMR loses some of them")
 	}
+	if strings.Contains(f.text, "\u00a0") {
+		p.warn(f, StrayBlank, "a no-break space does not separate MEIDs, but becomes part of one")
+	}
 	if n := len(r.MEIDs); n >= readMEIDs {
 		p.warn(f, ManyMEIDs, "%d MEIDs in one record: RMR reads %d and drops the rest", n, readMEIDs-1)
 	}

@@ -305,3 +305,10 @@ func TestManyWarningsDoNotHideABlockThatIsLeftOut(t *testing.T) {
 		t.Errorf("last finding = %v, want the map's count", last)
 	}
 }
+
+func TestNoBreakSpaceBetweenMEIDsIsAWarning(t *testing.T) {
+	p := routing.Parse("meid_map|start\nmme_ar|e:1|g1\u00a0g2\nmeid_map|end|1\n", routing.Options{})
+	if p.Err() != nil || len(p.Findings) != 1 || p.Findings[0].Code != routing.StrayBlank {
+		t.Errorf("findings = %v, want one warning of a stray blank", p.Findings)
+	}
+}

@@ -128,6 +128,7 @@ func (s *routeService) check(_ context.Context, r *http.Request) (api.Checked, e
 		return api.Checked{}, &fsm.Refusal{Kind: fsm.ErrRoutes, Detail: err.Error()}
 	}
 	checked.OK, checked.Routes, checked.MEIDs = true, made.Table.Len(), made.MEIDs.Len()
+	checked.Warning = apply.OverriddenWarning(s.replica.View(), p.Update)
 	return checked, nil
 }
 
@@ -145,7 +146,10 @@ func (s *routeService) diff(ctx context.Context, r *http.Request) (api.RoutesDif
 	if err != nil {
 		return api.RoutesDiff{}, err
 	}
-	return diff.Routes(v, tried.After()), nil
+
+	changes := diff.Routes(v, tried.After())
+	changes.Warning = apply.OverriddenWarning(v, p.Update)
+	return changes, nil
 }
 
 func (s *routeService) lookup(ctx context.Context, v *fsm.View, q query) (api.RouteFound, error) {

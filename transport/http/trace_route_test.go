@@ -175,3 +175,22 @@ func TestCheckGivesAnAddressToItsNewestApplication(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckDiffAndLoadWarnOfAnOverriddenSenderByNameOrAddress(t *testing.T) {
+	w := newFixture(t)
+	w.group.Must(
+		fsm.RegisterApp{Name: "s:1", Control: []string{"10.0.0.5:2"}, Node: "n1"},
+		fsm.ChangeFacts{Changes: []derive.Change{
+			{Kind: derive.AddRoute, Route: &derive.Route{MType: 1000, SubID: -1, Senders: []string{"s:1"}, Groups: [][]string{{"d:1"}}}},
+		}},
+	)
+
+	for _, path := range []string{"/v1/routes/check", "/v1/routes/diff", "/v1/routes"} {
+		for sender, want := range map[string]bool{"s:1": true, "10.0.0.5:1": true, "10.0.0.6:1": false} {
+			_, body, _ := w.Do(t, "POST", path, "newrt|start\nmse|1000,"+sender+"|-1|a:1\nnewrt|end\n")
+			if strings.Contains(body, "take precedence") != want {
+				t.Errorf("%s for %s: got %s, want a warning: %v", path, sender, body, want)
+			}
+		}
+	}
+}

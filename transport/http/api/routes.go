@@ -27,6 +27,8 @@ type Checked struct {
 	Routes   int               `json:"routes"`
 	MEIDs    int               `json:"meids"`
 	Findings []routing.Finding `json:"findings"`
+	// Warning names the derived routes and the RANs that take precedence over records of the file.
+	Warning string `json:"warning,omitempty"`
 }
 
 // RoutesDiff lists the changes that loading a route file would make.
@@ -36,6 +38,8 @@ type RoutesDiff struct {
 	// Removed and Added are records in route file syntax, with a separate record for each MEID.
 	Removed []string `json:"removed"`
 	Added   []string `json:"added"`
+	// Warning names the derived routes and the RANs that take precedence over records of the file.
+	Warning string `json:"warning,omitempty"`
 }
 
 // RouteQuery holds the fields of a message that determine its route.

@@ -88,8 +88,6 @@ func runDeleteMEIDs(ctx context.Context, s *command.Session, c *command.Call) er
 }
 
 func printChanged(s *command.Session, m api.MEIDsChanged, what string) error {
-	if m.Warning != "" {
-		s.PrintWarnings([]string{m.Warning})
-	}
+	printWarning(s, m.Warning)
 	return s.Print(m, func() { s.Linef("%s %s, version %d", api.Plural(m.Changed, "MEID"), what, m.Version) })
 }

@@ -94,7 +94,7 @@ func AddQueryFlags(f *pflag.FlagSet) {
 	flagvalue.AddWithoutDefault(f, newMessageType(), "mtype", "message type, by number or name (required)")
 	f.Var(flagvalue.Number(int64(routing.AnySubID), math.MinInt32, math.MaxInt32), "subid", "subscription id, -1 for none")
 	f.Var(flagvalue.Text(""), "meid", "the message's `MEID`")
-	f.Var(flagvalue.Text(""), "sender", "the sender's `HOST:PORT`, as floe routes apps shows it")
+	f.Var(flagvalue.Text(""), "sender", "the sender's `HOST:PORT`, with the port on which it receives messages")
 }
 
 func runShowRoutes(ctx context.Context, s *command.Session, c *command.Call) error {
@@ -139,6 +139,7 @@ func CheckRoutes(ctx context.Context, s *command.Session, text string) error {
 		for _, f := range checked.Findings {
 			s.Linef("%v", f)
 		}
+		printWarning(s, checked.Warning)
 		if checked.OK {
 			s.Linef("the route file is valid: %s, %s",
 				api.Plural(checked.Routes, "route"), api.Plural(checked.MEIDs, "MEID"))
@@ -200,7 +201,14 @@ func DiffRoutes(ctx context.Context, s *command.Session, path, text string) (api
 	return diff, s.Print(diff, func() { printRouteChanges(s, diff) })
 }
 
+func printWarning(s *command.Session, warning string) {
+	if warning != "" {
+		s.PrintWarnings([]string{warning})
+	}
+}
+
 func printRouteChanges(s *command.Session, diff api.RoutesDiff) {
+	printWarning(s, diff.Warning)
 	s.PrintDiff(diff.Removed, diff.Added, "")
 	if len(diff.Removed)+len(diff.Added) == 0 {
 		s.Linef("no change")
@@ -305,9 +313,7 @@ func PrintLoaded(s *command.Session, path string, loaded api.Loaded, err error) 
 	for _, f := range loaded.Findings {
 		console.Fprintf(s.Err, "%v\n", f)
 	}
-	if loaded.Warning != "" {
-		s.PrintWarnings([]string{loaded.Warning})
-	}
+	printWarning(s, loaded.Warning)
 	return s.Print(loaded, func() {
 		word := "loaded"
 		if !loaded.Changed {
