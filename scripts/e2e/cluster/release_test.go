@@ -66,6 +66,7 @@ var fixturesSince = map[string][]string{
 	"v0.8.0":  {"aside.tar.gz", "hosts.tar.gz"},
 	"v0.10.0": {"group.tar.gz"},
 	"v0.11.0": {"receipts.tar.gz"},
+	"v0.12.0": {"moved.tar.gz"},
 }
 
 // omittedSpools lists the spools that a release does not record, because the code that writes them has not changed.
@@ -73,7 +74,20 @@ var omittedSpools = map[string][]string{
 	"v0.11.0": {"spool.tar.gz", "killed.spool.tar.gz", "window.spool.tar.gz", "durable.window.spool.tar.gz"},
 }
 
-func (r release) omits(suffix string) bool { return slices.Contains(omittedSpools[r.name], suffix) }
+// onlyNewFixtures lists the releases that change no stored format, and so record only the fixtures that they introduce.
+var onlyNewFixtures = []string{"v0.12.0"}
+
+func (r release) omits(suffix string) bool {
+	if slices.Contains(onlyNewFixtures, r.name) {
+		return !slices.Contains(fixturesSince[r.name], suffix)
+	}
+	return slices.Contains(omittedSpools[r.name], suffix)
+}
+
+// releasesWithClusters returns the releases that have recorded a three-node cluster.
+func releasesWithClusters(t *testing.T) []release {
+	return slices.DeleteFunc(releases(t), func(r release) bool { return r.omits("tar.gz") })
+}
 
 // forEachFixture marks the test as parallel, and checks the fixtures with a suffix one after the other.
 func forEachFixture(t *testing.T, suffix string, check func(t *testing.T, path string)) {
@@ -110,6 +124,7 @@ func TestReleaseFixturesExist(t *testing.T) {
 			t.Run("aside", r.writeSetAside)
 			t.Run("group", r.writeGroup)
 			t.Run("receipts", r.writeReceipts)
+			t.Run("moved", r.writeMovedLink)
 		}
 		suffixes = append(suffixes, fixturesSince[r.name]...)
 		for _, suffix := range suffixes {
@@ -124,7 +139,7 @@ func TestReleaseFixturesExist(t *testing.T) {
 func TestReleaseDataLoads(t *testing.T) {
 	needs.Heavy(t)
 	t.Parallel()
-	for _, r := range releases(t) {
+	for _, r := range releasesWithClusters(t) {
 		dir := t.TempDir()
 		unpack(t, r.archive(), dir)
 		want, err := os.ReadFile(filepath.Join(dir, "content.txt"))
@@ -154,7 +169,7 @@ func TestReleaseDataLoads(t *testing.T) {
 func TestReleaseBackupRestores(t *testing.T) {
 	needs.Heavy(t)
 	t.Parallel()
-	for _, r := range releases(t)[1:] { // the first release has no backup fixture
+	for _, r := range releasesWithClusters(t)[1:] { // the first release has no backup fixture
 		dir := t.TempDir()
 		unpack(t, r.archive(), dir)
 		held, err := os.ReadFile(filepath.Join(dir, "content.txt"))
