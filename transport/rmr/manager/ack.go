@@ -107,16 +107,16 @@ func (m *Manager) handleAck(c *conn, msg *proto.Message) {
 	m.requestResend(app)
 }
 
-// appAt returns the name of the app that has one of sources as a control address, or "".
+// appAt returns the name of the newest app that has one of sources as a control address, or "".
 func appAt(v *fsm.View, sources ...string) string {
+	var newest fsm.App
+	isSource := func(address string) bool { return slices.Contains(sources, address) }
 	for _, a := range v.Apps {
-		for _, source := range sources {
-			if source != "" && slices.Contains(a.Control, source) {
-				return a.Name
-			}
+		if a.Serial > newest.Serial && slices.ContainsFunc(a.Control, isSource) {
+			newest = a
 		}
 	}
-	return ""
+	return newest.Name
 }
 
 // resendTimeout is how long requestResend keeps trying.

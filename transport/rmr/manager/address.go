@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -15,30 +16,44 @@ type addressBook struct {
 	apps      []fsm.App
 	homes     homes
 	index     sync.Once
-	byAddress map[string]*fsm.App
+	byAddress map[string][]*fsm.App
 
 	indexEndpoints sync.Once
 	byEndpoint     map[string][]string
 }
 
-func (b *addressBook) at(address string) *fsm.App {
+// allAt returns the apps with a control address, newest first.
+func (b *addressBook) allAt(address string) []*fsm.App {
 	b.index.Do(func() {
-		b.byAddress = make(map[string]*fsm.App, len(b.apps))
+		b.byAddress = make(map[string][]*fsm.App, len(b.apps))
 		for i := range b.apps {
 			for _, control := range b.apps[i].Control {
-				b.byAddress[control] = &b.apps[i]
+				b.byAddress[control] = append(b.byAddress[control], &b.apps[i])
 			}
+		}
+		for _, apps := range b.byAddress {
+			slices.SortStableFunc(apps, func(x, y *fsm.App) int { return cmp.Compare(y.Serial, x.Serial) })
 		}
 	})
 	return b.byAddress[address]
+}
+
+// at returns the newest app with a control address, or nil.
+func (b *addressBook) at(address string) *fsm.App {
+	if all := b.allAt(address); len(all) > 0 {
+		return all[0]
+	}
+	return nil
 }
 
 // alias returns the app at the other end of a dialed connection, or nil. The app may be known under another address than
 // the one dialed. Its last acknowledgement gives its own name and IP address, so alias first looks for a registered app
 // that has both. Failing that, it looks up the connection's remote address.
 func (b *addressBook) alias(c *connState) *fsm.App {
-	if a := b.at(c.source.ip); a != nil && !a.Dialed && slices.Contains(a.Control, c.source.name) {
-		return a
+	for _, a := range b.allAt(c.source.ip) {
+		if !a.Dialed && slices.Contains(a.Control, c.source.name) {
+			return a
+		}
 	}
 	return b.at(c.remote)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -34,6 +35,12 @@ func tableID(snap *snapshot, number uint64, node string) string {
 	}
 	return fmt.Sprintf("%d.%d_%s.%s", snap.version, number, base64.RawURLEncoding.EncodeToString([]byte(snap.peer)), node)
 }
+
+// tableIDStart matches the start of the table ids of every release.
+var tableIDStart = regexp.MustCompile(`^\d+\.\d+[._]`)
+
+// isFromFloe reports whether a node has sent a table message. Its transaction id is then the start of the table id.
+func isFromFloe(msg *proto.Message) bool { return len(msg.Src) == 0 && tableIDStart.Match(msg.XID[:]) }
 
 // peerIn returns the peer address in a table id, or "".
 func peerIn(id string) string {

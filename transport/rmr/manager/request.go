@@ -31,6 +31,10 @@ func (m *Manager) handleMessage(c *conn, frame []byte, msg *proto.Message) {
 		m.counters.acks.Add(1)
 		m.handleAck(c, msg)
 	case proto.TypeTable:
+		if isFromFloe(msg) {
+			c.close() // a node has dialed an app at the address of a proxy, and can now try the next
+			return
+		}
 		err = errors.New("table data: a route manager does not accept it")
 	default:
 		err = fmt.Errorf("message of type %d: only table requests (21) and acknowledgements (22) are accepted", msg.Type)

@@ -41,7 +41,7 @@ func TestNoInterleavingOfSealedTablesInstallsAMix(t *testing.T) {
 		h := sessionIn(t, stateStale)
 		h.node, h.in.view, h.cache, h.progress.base, h.conn.drain.done = node, g.View(), newContentCache(node, 38), from, true
 		h.conn.needsTrailer = true
-		h.send(&h.in, h.content(to))
+		h.send(&h.in, h.content(&h.in, to))
 		return h.actions[len(h.actions)-1].(writeTable).texts
 	}
 	whole := func(s *snapshot) [][]byte { return newContentCache("n1", 0).table(s, audience{}, nil).texts }

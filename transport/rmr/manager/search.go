@@ -24,8 +24,8 @@ const (
 type searchState struct {
 	inFlight bool
 	at       time.Time // the earliest time for the next search
-	// refused is set if an address refused a connection in this round of dialing. The host is then reachable, and on
-	// another node a loopback address would lead to a different app.
+	// refused is set if an address refused a connection in this round of dialing, or led to someone else. The host is then
+	// reachable, and on another node a loopback address would lead to a different app.
 	refused bool
 }
 

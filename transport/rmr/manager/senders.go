@@ -90,3 +90,37 @@ func (s *senders) restricts(key routing.Key) bool {
 	_, found := slices.BinarySearchFunc(s.keys, key, routing.Key.Compare)
 	return found
 }
+
+// onHosts returns the sender names of registered apps with one of the given hosts.
+func (s *senders) onHosts(hosts ...string) (names []string) {
+	for name := range s.known {
+		if slices.Contains(hosts, hostOf(name)) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// audience returns the senders that the connection's peer may be. A dial can reach any app with that address: a mute one
+// does not say which it is, and two programs on one host acknowledge under the same name.
+func (s *session) audience(in *inputs, snapshots ...*snapshot) audience {
+	if s.listenOnly {
+		return audience{allEntries: true}
+	}
+
+	var to audience
+	c := s.conn
+	for _, snap := range snapshots {
+		to.own = append(to.own, snap.senders.matching(s.name, s.control)...)
+		if c.accepted || len(snap.senders.known) == 0 {
+			continue
+		}
+		for _, a := range slices.Concat(in.book.allAt(c.remote), in.book.allAt(c.address)) {
+			to.own = append(to.own, snap.senders.matching(a.Name, a.Control)...)
+		}
+		if c.peer.kind == standIn {
+			to.own = append(to.own, snap.senders.onHosts(c.peer.name, hostOf(c.source.ip))...)
+		}
+	}
+	return to
+}

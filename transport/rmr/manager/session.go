@@ -24,6 +24,8 @@ type session struct {
 	search   searchState
 	retest   retest
 
+	strangers []*conn // idle connections to other processes at the app's addresses; see leaveStranger
+
 	serial     uint64        // identifies the app's process; 0 until its registration is committed
 	control    []string      // the app's control addresses
 	listenOnly bool          // the app never sent a request; see fsm.App.Dialed
@@ -246,7 +248,7 @@ func (s *session) step(in *inputs, ev event) []action {
 	}
 	if s.lastSeen.Before(in.presentSince) { // this node was away, so it may have missed signs of life
 		s.lastSeen = in.presentSince
-		s.dialer.portClosed = false
+		s.dialer.vacated = nil
 	}
 	s.actions = nil
 	switch ev := ev.(type) {
@@ -269,7 +271,7 @@ func (s *session) step(in *inputs, ev event) []action {
 	case tableRead:
 		s.onTableRead(in, ev)
 	case connLost:
-		s.disconnect(in, "connection lost")
+		s.onConnLost(in)
 	case overwritten:
 		s.invalidate()
 	case registrationStored:
@@ -282,10 +284,7 @@ func (s *session) step(in *inputs, ev event) []action {
 		s.onStop(in)
 	}
 
-	s.status.source = ackSource{}
-	if s.conn != nil {
-		s.status.source = s.conn.source
-	}
+	s.status.peerStatus = s.describePeers()
 	return s.actions
 }
 
@@ -331,6 +330,7 @@ func (s *session) onReconcile(in *inputs) {
 // takeOver starts to serve an app that the state assigns to this node, but that sent no request to this session.
 func (s *session) takeOver(in *inputs) {
 	s.release()
+	s.releaseStrangers()
 	a := in.app
 	s.serial, s.control, s.listenOnly, s.lastSeen = a.Serial, a.Control, a.Dialed, in.now
 	s.pushedWithoutLease, s.pushedOnDialedConn = false, false
@@ -363,7 +363,8 @@ func (s *session) onRequest(in *inputs, r *tableRequest) {
 	s.becomeRequested(r.conn)
 	s.emit(attachConn{conn: r.conn})
 	s.serial, s.control, s.listenOnly = 0, r.control, false
-	s.pushedOnDialedConn, s.dialer.portClosed = false, false
+	s.pushedOnDialedConn = false
+	s.dialer.vacated = nil
 	s.progress, s.retry = progress{}, retryState{}
 	s.status = status{address: first(r.control), connected: true, promptAcks: s.status.promptAcks}
 	s.switched = in.view.Distribution.Switched
@@ -372,6 +373,7 @@ func (s *session) onRequest(in *inputs, r *tableRequest) {
 
 // onStop releases the connection. If this session may have overwritten another node's table, it asks for a resend.
 func (s *session) onStop(in *inputs) {
+	s.releaseStrangers()
 	replaced := in.known && in.app.Serial != s.serial
 	if replaced && !in.app.Dialed {
 		s.yieldOrRelease(in, in.app.Control)
@@ -411,6 +413,17 @@ func (s *session) yieldOrRelease(in *inputs, successor []string) {
 		s.becomeDisconnected()
 	}
 	s.release()
+}
+
+// onConnLost counts a dial as failed if its connection closes before any response. A proxy does that if it has no backend,
+// or leads back to floe.
+func (s *session) onConnLost(in *inputs) {
+	dialFailed := s.conn.unconfirmed() && !s.conn.suspect() && !s.listenOnly
+	s.disconnect(in, "connection lost")
+	if dialFailed {
+		s.search.refused = true
+		s.scheduleDial(in)
+	}
 }
 
 // disconnect drops a connection that has failed.

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -14,19 +15,17 @@ const (
 	firstRedial = 100 * time.Millisecond
 	// listenOnlyRedial is the longest delay between rounds for a listen-only app, which cannot start without a table.
 	listenOnlyRedial = 2 * time.Second
-	// replicaGrace is how long a replica may be unreachable before it is forgotten, provided that another replica of
-	// the app is being served.
-	replicaGrace = 15 * time.Second
 )
 
 // dialState schedules the attempts to reach an app. One round tries each control address once.
 type dialState struct {
-	inFlight   bool
-	next       int       // counts attempts, and so selects the next address
-	at         time.Time // the earliest time for the next attempt
-	backoff    wake.Backoff
-	delay      time.Duration // the last value of backoff; 0 if no round has failed since the last acknowledgement
-	portClosed bool          // the app's first address refused the last attempt
+	inFlight bool
+	next     int       // counts attempts, and so selects the next address
+	at       time.Time // the earliest time for the next attempt
+	backoff  wake.Backoff
+	delay    time.Duration // the last value of backoff; 0 if no round has failed since the last acknowledgement
+	// vacated holds the addresses that refused their last attempt, or at which a stranger answered it.
+	vacated map[string]bool
 	// roundFailed is set from the end of a failed round until the default address has been considered. probe is that
 	// address while it is being dialed.
 	roundFailed bool
@@ -44,6 +43,8 @@ type connState struct {
 	missedAck bool      // an acknowledgement was overdue, and none has arrived since
 	ackDue    time.Time // the deadline of the oldest unacknowledged table, or zero
 	source    ackSource // from the last acknowledgement
+	peer      identity
+	gotTable  bool // the session has sent a table on it
 	deltas    deltaTrial
 	drain     drainState
 
@@ -87,6 +88,10 @@ func (s *session) dial(in *inputs) time.Duration {
 		d.at = in.now.Add(s.cfg.Redial) // all other addresses have been tried
 		return s.cfg.Redial
 	}
+	if err := s.knownStranger(address); err != nil {
+		s.onDialFailure(in, address, err)
+		return 0
+	}
 	d.inFlight = true
 	s.emit(dialApp{address})
 	return idleWait
@@ -118,6 +123,11 @@ func (s *session) onProbeResult(in *inputs, r dialResult) {
 	s.emit(releaseConn{r.conn})
 	if s.state == stateDisconnected {
 		refs := []fsm.AppRef{{Name: s.name, Serial: s.serial}}
+		for _, a := range in.view.Replicas(s.name) {
+			if a.Acked < in.app.Acked { // a vanished replica would keep the name from the listen-only app
+				refs = append(refs, refOf(a))
+			}
+		}
 		s.emit(forgetApp{fsm.ForgetApps{Apps: refs, Reason: "it now listens at " + r.address}, in.presentSince})
 	}
 }
@@ -131,16 +141,17 @@ func (s *session) onDialResult(in *inputs, r dialResult) {
 		s.onProbeResult(in, r)
 		return
 	}
-	if r.err == nil || r.address == first(s.control) {
-		s.dialer.portClosed = reach.OutcomeOf(r.err) == reach.Refused
-		s.status.mayHoldDeleted = s.status.mayHoldDeleted && !s.dialer.portClosed // the process has ended
-	}
 	if r.err != nil {
-		if s.state == stateDisconnected {
-			s.onUnreachable(in, r.err)
-		}
+		s.onDialFailure(in, r.address, r.err)
 		return
 	}
+	if err := s.knownStranger(r.conn.remote); err != nil {
+		s.emit(releaseConn{r.conn})
+		s.onDialFailure(in, r.address, err)
+		return
+	}
+
+	delete(s.dialer.vacated, r.address)
 	if s.conn != nil && s.conn.suspect() && s.conn.remote != r.conn.remote {
 		s.abandonSuspect()
 	}
@@ -170,12 +181,35 @@ func (s *session) abandonSuspect() {
 	s.progress.partialTablePossible = s.progress.partialTablePossible || s.cfg.Chunk > 0
 }
 
-// onUnreachable schedules the next dial: at once if this round has another address to try, otherwise after a backoff.
-func (s *session) onUnreachable(in *inputs, err error) {
-	s.status.connected, s.status.err = false, "unreachable: "+err.Error()
+// onDialFailure records that the app was not reached at an address.
+func (s *session) onDialFailure(in *inputs, address string, err error) {
+	vacated := reach.OutcomeOf(err) == reach.Refused || errors.As(err, new(strangerError))
+	if s.dialer.vacated == nil {
+		s.dialer.vacated = map[string]bool{}
+	}
+	s.dialer.vacated[address] = vacated
+	if vacated && address == first(s.control) {
+		s.status.mayHoldDeleted = false // the process has ended
+	}
+	if s.state != stateDisconnected {
+		return
+	}
+
+	s.status.connected = false
+	s.status.err = "unreachable: " + err.Error()
+	if len(s.strangers) > 0 { // that explains more than the failure of another address
+		c := s.strangers[0]
+		s.status.err = "unreachable: " + strangerError{c.peer, c.address}.Error()
+	}
 	s.withdrawAck()
+	s.search.refused = s.search.refused || vacated
+	s.scheduleDial(in)
+}
+
+// scheduleDial follows a failed dial. The next is due at once if this round has another address, and otherwise after a
+// backoff.
+func (s *session) scheduleDial(in *inputs) {
 	s.dialer.at = in.now
-	s.search.refused = s.search.refused || reach.OutcomeOf(err) == reach.Refused
 	if len(s.control) == 0 || s.dialer.next%len(s.control) == 0 {
 		s.backOff()
 		s.dialer.at, s.dialer.roundFailed = in.now.Add(s.dialer.delay), true
@@ -214,13 +248,15 @@ func (s *session) forgetIfGone(in *inputs) {
 	s.emit(forgetApp{fsm.ForgetApps{Apps: []fsm.AppRef{{Name: s.name, Serial: s.serial}}, Reason: reason}, in.presentSince})
 }
 
-// superseded reports whether the app's process appears to be gone while another process of the same name is still
-// registered.
+// superseded reports whether the app's process has ended, and another of its name is registered. Silence proves
+// nothing, and neither does one refusal, which may be a proxy's. The record with the plain name does not give way to
+// replicas that it has outlived.
 func (s *session) superseded(in *inputs) bool {
-	if !s.dialer.portClosed && in.now.Sub(s.lastSeen) < replicaGrace {
+	mayRunAt := func(address string) bool { return !hasHostName(address) && !s.dialer.vacated[address] }
+	if !s.dialer.vacated[first(s.control)] || slices.ContainsFunc(s.control, mayRunAt) {
 		return false
 	}
 	return slices.ContainsFunc(in.view.Replicas(in.app.Endpoint()), func(a fsm.App) bool {
-		return a.Name != s.name && (s.dialer.portClosed || a.Acked > in.app.Acked)
+		return a.Name != s.name && (a.Name == a.Endpoint() || a.Acked >= in.app.Acked)
 	})
 }

@@ -105,6 +105,9 @@ func (s *session) onTick(in *inputs, t tick) {
 		s.switched, s.lastSeen, s.progress.lateTablePossible = switched, in.now, true
 		s.invalidate()
 	}
+	s.checkStrangers(in)
+	s.checkPeer(in)
+
 	next := s.retestIfDue(in)
 	for p := &s.progress; len(p.resendAt) > 0; p.resendAt = p.resendAt[1:] {
 		if in.now.Before(p.resendAt[0]) {
@@ -180,7 +183,7 @@ func (s *session) sendIfDue(in *inputs) time.Duration {
 	case repeat && s.conn.suspect() && s.dialer.inFlight:
 		return idleWait // wait for the dial, which may find a better connection for the table
 	case s.progress.base != snap:
-		if c := s.content(snap); len(c.texts) > 0 {
+		if c := s.content(in, snap); len(c.texts) > 0 {
 			return s.send(in, c)
 		}
 		s.markApplied(in, snap) // no change affects this app
@@ -210,10 +213,10 @@ func (s *session) mirror(other *fsm.App) {
 
 // content returns an update to snap if the session knows which snapshot the app holds. Otherwise it returns a full
 // table, which also deletes every obsolete MEID that the app may hold.
-func (s *session) content(snap *snapshot) *content {
+func (s *session) content(in *inputs, snap *snapshot) *content {
 	p := &s.progress
 	if p.base != nil && p.base.mapOnly == snap.mapOnly {
-		c := s.cache.update(p.base, snap, s.audience(p.base, snap))
+		c := s.cache.update(p.base, snap, s.audience(in, p.base, snap))
 		takesDeltas := !s.cfg.Complete && !s.conn.deltas.open()
 		if takesDeltas || !c.routeDelta() {
 			return c
@@ -227,18 +230,7 @@ func (s *session) content(snap *snapshot) *content {
 	for _, old := range p.possiblyHeld {
 		stale = s.cache.addDeleted(stale, old, snap)
 	}
-	return s.cache.table(snap, s.audience(snap), stale)
-}
-
-func (s *session) audience(snapshots ...*snapshot) audience {
-	if s.listenOnly {
-		return audience{allEntries: true}
-	}
-	var to audience
-	for _, snap := range snapshots {
-		to.own = append(to.own, snap.senders.matching(s.name, s.control)...)
-	}
-	return to
+	return s.cache.table(snap, s.audience(in, snap), stale)
 }
 
 // send starts to write c, or returns how long it has to wait.
@@ -270,6 +262,7 @@ func (s *session) send(in *inputs, c *content) time.Duration {
 		s.progress.lateTablePossible = true // the repeats repair or reveal dropped messages; see withoutCount
 	}
 	s.retest.due = false
+	s.conn.gotTable = true
 	s.becomeSending(c, !requested || !c.singleMessage() && s.mayPush(in))
 	if len(texts) > 1 && s.canSeal(c) {
 		texts = s.withTrailer(s.seal(in, c))
@@ -399,14 +392,19 @@ func (s *session) onAck(in *inputs, a ack) {
 		s.invalidate()
 		return
 	}
+	if a.conn == c {
+		c.source = a.source
+		s.checkPeer(in)
+		if c.peer.isStranger() {
+			return
+		}
+		c.confirm()
+	}
+
 	s.lastSeen, s.status.read = in.now, 0
 	s.status.mute = false
 	if c != nil && c.deltas.open() && a.For(c.deltas.id) {
 		c.deltas.passed = true
-	}
-	if a.conn == c {
-		c.source = a.source
-		c.confirm()
 	}
 	if s.state != stateAwaitingAck || !a.For(p.id) {
 		return // the response is for an older table
@@ -424,6 +422,7 @@ func (s *session) onAck(in *inputs, a ack) {
 	}
 	s.retry.refusals, s.dialer.delay = 0, 0
 	s.dialer.backoff.Reset()
+	s.dialer.vacated = nil
 	s.noteSpeed(in)
 	if p.overwritten {
 		s.becomeStale()

@@ -109,7 +109,9 @@ func sameNodes(old, v *fsm.View) bool {
 func (d *driver) concernedByApps(old, v *fsm.View) bool {
 	was, _ := old.App(d.session.name)
 	is, known := v.App(d.session.name)
-	return !known || is.Dialed || !d.status.Load().connected || was.Serial != is.Serial || was.Assigned != is.Assigned
+	status := d.status.Load()
+	reachesApp := status.connected && status.standIn == ""
+	return !known || is.Dialed || !reachesApp || was.Serial != is.Serial || was.Assigned != is.Assigned
 }
 
 // applyPlacement starts the sessions that v assigns to this node, and wakes the goroutines that handle leases.

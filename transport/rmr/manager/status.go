@@ -44,6 +44,8 @@ type AppStatus struct {
 	SourceIP string `json:"source_ip,omitempty"`
 	// Alias is the app that gets the tables in place of this listen-only app, because both lead to one process.
 	Alias string `json:"alias,omitempty"`
+	// StandIn is the host name of another process that has the app's address, and gets its tables.
+	StandIn string `json:"stand_in,omitempty"`
 }
 
 // status is a session's contribution to AppStatus.
@@ -53,7 +55,7 @@ type status struct {
 	sent, acked     uint64
 	sentAt, ackedAt time.Time
 	err             string
-	source          ackSource // see AppStatus.Source
+	peerStatus
 
 	mute           bool   // see AppStatus.Mute
 	alias          string // the app whose progress this listen-only app mirrors
@@ -79,13 +81,26 @@ func (m *Manager) Apps() []AppStatus {
 	return out
 }
 
-// ExpectedApps is like [Manager.Apps], but omits the xApps that were undeployed and have disconnected.
+// ExpectedApps is like [Manager.Apps], but omits the xApps that were undeployed and have disconnected, and the replicas
+// that another has outlived.
 func (m *Manager) ExpectedApps() []AppStatus {
 	v := m.cfg.Group.View()
 	return slices.DeleteFunc(m.Apps(), func(st AppStatus) bool {
 		a, found := v.App(st.Name)
-		return found && !st.Connected && !isKnown(v, a.Name, a.Control) && m.wasUndeployed(v, a)
+		if !found || st.Connected {
+			return false
+		}
+		undeployed := !isKnown(v, a.Name, a.Control) && m.wasUndeployed(v, a)
+		return undeployed || m.isOutlived(v, a)
 	})
+}
+
+// isOutlived reports whether another replica of a disconnected app has shown a later sign of life.
+func (m *Manager) isOutlived(v *fsm.View, a fsm.App) bool {
+	if d := m.driver(a.Name); d != nil && d.status.Load().siblingAnswers {
+		return true
+	}
+	return slices.ContainsFunc(v.Replicas(a.Endpoint()), func(other fsm.App) bool { return other.Acked > a.Acked })
 }
 
 // replicatedStatus returns the part of an app's status that is in the replicated state.
@@ -107,6 +122,7 @@ func (a *AppStatus) merge(s status, now time.Time) {
 	a.Source = s.source.name
 	a.SourceIP = s.source.ip
 	a.Alias = s.alias
+	a.StandIn = s.standIn
 	if s.address != "" {
 		a.Address = s.address
 	}
@@ -119,7 +135,7 @@ func (a *AppStatus) state(v *fsm.View) string {
 	switch {
 	case v.Distribution.Standby:
 		return "standby"
-	case !a.Connected && a.Error != "":
+	case !a.Connected && a.Error != "", a.StandIn != "":
 		return "unreachable"
 	case a.VersionAcked == 0 && !a.Mute: // a disconnection erases what a listen-only app has acknowledged
 		return "no-table"
@@ -155,6 +171,9 @@ func (m *Manager) AllApps(ctx context.Context) []AppStatus {
 			if err := failed[a.Node]; err != nil {
 				st.Error = fmt.Sprintf("node %s does not answer: %v", a.Node, err)
 			}
+		}
+		if st.StandIn != "" && st.Error == "" {
+			st.Error = fmt.Sprintf("unreachable: %s answers at %s, and gets the tables", st.StandIn, st.Address)
 		}
 		st.State = st.state(v)
 		out = append(out, st)
@@ -290,7 +309,7 @@ func (m *Manager) Problems() []string {
 	for _, endpoint := range v.Routes.Facts.Programs() {
 		a, known := v.App(endpoint)
 		if d := m.driver(endpoint); known && !a.Dialed && a.Node == m.node && d != nil {
-			if s := d.status.Load(); !s.connected && s.err != "" && !lostItsRoutes(v, endpoint) {
+			if s := d.status.Load(); !s.connected && s.err != "" && !lostItsRoutes(v, endpoint) && !m.isOutlived(v, a) {
 				lost = append(lost, endpoint)
 			}
 		}

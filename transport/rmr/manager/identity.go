@@ -1,0 +1,170 @@
+package manager
+
+import (
+	"fmt"
+	"net"
+	"slices"
+
+	"floe/fsm"
+)
+
+// This file decides who has answered a dial, because a remembered address may have passed to another process. See "Who
+// answers a dial" in DESIGN.md.
+
+// identity describes the process at the other end of a connection. The zero value is the session's own app.
+type identity struct {
+	kind identityKind
+	name string // of the process's record or, without one, of its host
+}
+
+type identityKind int
+
+const (
+	// ownApp is the session's app, or a process that has not shown otherwise.
+	ownApp identityKind = iota
+	// standIn has another name, and perhaps no record of its own. So it gets the session's tables.
+	standIn
+	// otherApp gets its tables from its own session.
+	otherApp
+)
+
+// isStranger reports whether the session must leave the process alone.
+func (who identity) isStranger() bool { return who.kind != ownApp && who.kind != standIn }
+
+// whoAnswered identifies the peer of c by its acknowledgements.
+func (s *session) whoAnswered(v *fsm.View, c *connState) identity {
+	host := hostOf(c.source.name)
+	if c.accepted || s.listenOnly || host == "" {
+		return identity{}
+	}
+
+	// An acknowledgement lacks the data port, so the candidates are the apps with this session's.
+	endpoint := net.JoinHostPort(host, dataPortOf(fsm.App{Name: s.name}))
+	who := identity{standIn, host}
+	best := 0
+	if endpoint == endpointOf(s.name) || slices.Contains(s.control, c.source.name) {
+		who = identity{}
+		best = c.resemblance(s.control)
+	}
+	for _, a := range v.Replicas(endpoint) {
+		if r := c.resemblance(a.Control); r > best && !a.Dialed && a.Name != s.name {
+			who = identity{otherApp, a.Name}
+			best = r
+		}
+	}
+
+	if who.kind == standIn && hasHostName(c.address) {
+		return identity{} // the app's name leads to this process, whatever it calls itself
+	}
+	return who
+}
+
+// resemblance rates how well the peer matches an app's control addresses. The address at which it was reached counts for
+// more than the one that it reports, which hosts behind NAT can share.
+func (c *connState) resemblance(control []string) (points int) {
+	if slices.Contains(control, c.remote) {
+		points += 2
+	}
+	if slices.Contains(control, c.source.ip) {
+		points++
+	}
+	return points
+}
+
+// hostOf returns the host of HOST:PORT, or "".
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	return host
+}
+
+// strangerError is the failure of a dial that another process has answered.
+type strangerError struct {
+	who     identity
+	address string
+}
+
+func (e strangerError) Error() string { return fmt.Sprintf("%s answers at %s", e.who.name, e.address) }
+
+// checkPeer acts on the identity of the connection's peer. It must also run when the apps change, because a process can
+// answer before its registration reaches this node.
+func (s *session) checkPeer(in *inputs) {
+	c := s.conn
+	if c == nil {
+		return
+	}
+	before := c.peer
+	c.peer = s.whoAnswered(in.view, &c.connState)
+
+	switch {
+	case c.peer.isStranger():
+		s.leaveStranger(in)
+	case c.peer != before && c.gotTable && in.snapshot != nil && len(in.snapshot.senders.known) > 0:
+		s.invalidate() // its table may lack its own entries
+	case c.peer.kind == ownApp && c.confirmed:
+		s.releaseStrangers()
+	}
+}
+
+// leaveStranger counts the dial of the current connection as failed. The connection stays open and idle: until it
+// closes, the same process has that address, and need not be disturbed again.
+func (s *session) leaveStranger(in *inputs) {
+	c := s.conn
+	if c.gotTable {
+		s.emit(requestResend{c.peer.name})
+	}
+	s.strangers = append(s.strangers, c)
+	s.becomeDisconnected()
+	s.retry = retryState{}
+	s.onDialFailure(in, c.address, strangerError{c.peer, c.address})
+}
+
+// checkStrangers releases the connections that have closed, or whose peers are no longer strangers.
+func (s *session) checkStrangers(in *inputs) {
+	var kept []*conn
+	for _, c := range s.strangers {
+		c.peer = s.whoAnswered(in.view, &c.connState)
+		if c.peer.isStranger() && !c.closed() {
+			kept = append(kept, c)
+		} else {
+			s.emit(releaseConn{c})
+		}
+	}
+	s.strangers = kept
+}
+
+// knownStranger returns a strangerError if the session is connected to a stranger at an IP address and port.
+func (s *session) knownStranger(remote string) error {
+	for _, c := range s.strangers {
+		if c.remote == remote && !c.closed() {
+			return strangerError{c.peer, c.address}
+		}
+	}
+	return nil
+}
+
+func (s *session) releaseStrangers() {
+	for _, c := range s.strangers {
+		s.emit(releaseConn{c})
+	}
+	s.strangers = nil
+}
+
+// peerStatus is what a session knows about the processes at its app's addresses.
+type peerStatus struct {
+	source         ackSource // see AppStatus.Source
+	standIn        string    // the host name of the stand-in that gets the tables, if any
+	siblingAnswers bool      // one of the addresses leads to another replica of the app
+}
+
+func (s *session) describePeers() (p peerStatus) {
+	if s.conn != nil {
+		p.source = s.conn.source
+		p.standIn = s.conn.peer.name
+	}
+	for _, c := range s.strangers {
+		if endpointOf(c.peer.name) == endpointOf(s.name) {
+			p.siblingAnswers = true
+		}
+	}
+	return p
+}
