@@ -16,12 +16,13 @@ import (
 
 // conn is an accepted or dialed connection. Both kinds carry frames in both directions.
 type conn struct {
-	port   *port
-	nc     net.Conn  // a *net.TCPConn or a memoryConn
-	to     *endpoint // the dialed endpoint; nil if accepted
-	number int
-	ended  chan struct{}
-	write  sync.Mutex
+	port    *port
+	inQuery bool      // the last record started an update without an id; guarded by incarnation.ctl
+	nc      net.Conn  // a *net.TCPConn or a memoryConn
+	to      *endpoint // the dialed endpoint; nil if accepted
+	number  int
+	ended   chan struct{}
+	write   sync.Mutex
 
 	dropped atomic.Bool // closed by DropConnections, which the reader may not have noticed yet
 }

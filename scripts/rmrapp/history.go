@@ -86,6 +86,8 @@ type Stats struct {
 	// Asked counts table requests. Received counts messages to the data port, including responses. Dropped counts those
 	// that found the queue full.
 	Asked, Received, Dropped uint64
+	// Queries counts the empty updates without an id, which only ask for the id of the last table. They are not events.
+	Queries uint64
 	// Late counts the responses that matched no waiting call.
 	Late uint64
 	// Faults and Events count all entries, including those that Config.Keep has discarded.

@@ -26,7 +26,7 @@ func (r *incarnation) tableMessage(ctx context.Context, c *conn, m *proto.Messag
 		done := r.applyRecord(c, record)
 		for _, e := range done.events {
 			answered++
-			r.finishTable(ctx, c, m, e, answered, kindOf(record))
+			r.finishTable(ctx, c, m, e, answered, done)
 		}
 		if done.crashed {
 			return
@@ -53,8 +53,10 @@ func (r *incarnation) checkOpener(c *conn, text string) {
 
 // outcome is the result of one record.
 type outcome struct {
-	events  []Event
-	crashed bool // the library would have crashed, so the rest of the message is skipped
+	events    []Event
+	kind      routing.Kind // of the record
+	endsQuery bool
+	crashed   bool // the library would have crashed, so the rest of the message is skipped
 }
 
 // applyRecord applies one record, and records any fault that it would cause in the library.
@@ -68,16 +70,21 @@ func (r *incarnation) applyRecord(c *conn, text string) outcome {
 		c.fault(Crash, "%q: %s", text, crash.Text)
 	}
 	after := r.isOpen()
+	endsQuery := c.inQuery && isEnd(text)
+	if !blank(text) {
+		c.inQuery = text == "updatert|start"
+	}
 	if ignored := before && len(answers) == 0; isStart(text) && after && !ignored {
 		r.opener, r.opened = c, kindOf(text)
 	}
 	switch {
+	case c.inQuery || endsQuery: // it is meant to be ignored before the first table
 	case after && emptyMember(text):
 		c.fault(EmptyMember, "%q", text)
 	case !before && !after && err == nil && !blank(text) && text != "newrt|end": // floe ends very large tables twice
 		c.fault(Ignored, "%q with no table open", text)
 	}
-	out := outcome{crashed: err != nil}
+	out := outcome{kind: kindOf(text), endsQuery: endsQuery, crashed: err != nil}
 	for _, a := range answers {
 		out.events = append(out.events, Event{
 			Incarnation: r.number, Conn: c.number, Peer: c.peer(), Asked: c.to != nil,
@@ -88,19 +95,26 @@ func (r *incarnation) applyRecord(c *conn, text string) outcome {
 }
 
 // finishTable records a table that has ended, and acknowledges it.
-func (r *incarnation) finishTable(ctx context.Context, c *conn, m *proto.Message, e Event, nth int, endedBy routing.Kind) {
+func (r *incarnation) finishTable(ctx context.Context, c *conn, m *proto.Message, e Event, nth int, end outcome) {
 	if e.Applied {
 		r.pruneCounters()
 	}
 	if nth == 2 {
 		c.fault(SecondAnswer, "%q", e.Answer)
 	}
-	if r.app.mode() == Silent || r.mute.Load() || r.app.cfg.NoDeltaAck && endedBy == routing.TableDelta {
+	if r.app.mode() == Silent || r.mute.Load() || r.app.cfg.NoDeltaAck && end.kind == routing.TableDelta {
 		e.Unsent = "silent"
-		r.app.addEvent(e)
+	}
+	stored := &e
+	if end.endsQuery && e.Applied {
+		r.app.count(func(s *Stats) { s.Queries++ })
+	} else {
+		stored = r.app.addEvent(e)
+	}
+	if e.Unsent != "" {
 		return
 	}
-	stored := r.app.addEvent(e)
+
 	r.app.recording.Unlock() // the acknowledgement may block
 	defer r.app.recording.Lock()
 	if err := r.acknowledge(ctx, c, m, e.Answer, nth); err != nil {

@@ -63,6 +63,9 @@ func (a *actor) next() (m proto.Message, id string) {
 	if m.Type != proto.TypeTable || m.SubID != proto.NoSubID || len(m.Src) != 0 {
 		a.t.Fatalf("message = %+v, want a table without source or subscription id", m)
 	}
+	if bytes.HasPrefix(m.XID[:], []byte(queryTableID)) {
+		return a.next() // the library ignores it before its first table
+	}
 	head, _, _ := strings.Cut(string(m.Payload), "\n")
 	_, id, _ = strings.Cut(head, "|start|")
 	return m, id

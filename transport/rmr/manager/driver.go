@@ -26,7 +26,7 @@ type driver struct {
 	acks        chan ack           // on overflow acknowledgements are dropped, as if the app had not sent them
 	changed     wake.Signal        // the state or the lease has changed
 	overwritten wake.Signal
-	checked     chan event // the results of checkDrained, checkRead and searchNode
+	checked     chan event // the results of checkDrained, checkRead, checkRunning and searchNode
 	done        chan struct{}
 
 	dials  chan dialResult // nil unless a dial is in flight
@@ -179,6 +179,10 @@ func (d *driver) perform(a action) {
 		a.conn.setUserTimeout(a.timeout)
 	case writeTable:
 		d.step(d.write(a))
+	case checkRunning:
+		m.spawn(func() { d.checkRunning(a.conn) })
+	case writeQuery:
+		d.query(a)
 	case startRegistration:
 		d.reg.stop()
 		d.reg = m.startRegistration(a.pending, a.conn)

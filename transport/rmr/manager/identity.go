@@ -26,10 +26,12 @@ const (
 	standIn
 	// otherApp gets its tables from its own session.
 	otherApp
+	// foreignApp has another name, and the table of another cluster.
+	foreignApp
 )
 
 // isStranger reports whether the session must leave the process alone.
-func (who identity) isStranger() bool { return who.kind != ownApp && who.kind != standIn }
+func (who identity) isStranger() bool { return who.kind == otherApp || who.kind == foreignApp }
 
 // whoAnswered identifies the peer of c by its acknowledgements.
 func (s *session) whoAnswered(v *fsm.View, c *connState) identity {
@@ -53,10 +55,34 @@ func (s *session) whoAnswered(v *fsm.View, c *connState) identity {
 		}
 	}
 
-	if who.kind == standIn && hasHostName(c.address) {
+	switch {
+	case who.kind != standIn:
+	case c.foreign && !s.expectsOther(v, c.address):
+		return identity{foreignApp, host}
+	case hasHostName(c.address):
 		return identity{} // the app's name leads to this process, whatever it calls itself
 	}
 	return who
+}
+
+// expectsOther reports whether the listeners or the RIC inventory have a listen-only app at one of the session's
+// addresses. That app has no record while this one has the address.
+func (s *session) expectsOther(v *fsm.View, address string) bool {
+	if slices.Contains(v.Listeners, address) {
+		return true
+	}
+
+	programs := v.Routes.Facts.Programs()
+	first, _ := slices.BinarySearch(programs, net.JoinHostPort(hostOf(address), ""))
+	for _, endpoint := range programs[first:] {
+		if fsm.ControlAddress(endpoint) != address {
+			break
+		}
+		if !slices.Contains(endpointsOf(s.name, s.control), endpoint) {
+			return true
+		}
+	}
+	return false
 }
 
 // resemblance rates how well the peer matches an app's control addresses. The address at which it was reached counts for
@@ -83,7 +109,12 @@ type strangerError struct {
 	address string
 }
 
-func (e strangerError) Error() string { return fmt.Sprintf("%s answers at %s", e.who.name, e.address) }
+func (e strangerError) Error() string {
+	if e.who.kind == foreignApp {
+		return fmt.Sprintf("%q of another cluster answers at %s", e.who.name, e.address)
+	}
+	return fmt.Sprintf("%s answers at %s", e.who.name, e.address)
+}
 
 // checkPeer acts on the identity of the connection's peer. It must also run when the apps change, because a process can
 // answer before its registration reaches this node.
@@ -109,7 +140,7 @@ func (s *session) checkPeer(in *inputs) {
 // closes, the same process has that address, and need not be disturbed again.
 func (s *session) leaveStranger(in *inputs) {
 	c := s.conn
-	if c.gotTable {
+	if c.peer.kind == otherApp && (c.gotTable || s.cfg.Complete) { // a query empties the stash file
 		s.emit(requestResend{c.peer.name})
 	}
 	s.strangers = append(s.strangers, c)
@@ -154,6 +185,7 @@ type peerStatus struct {
 	source         ackSource // see AppStatus.Source
 	standIn        string    // the host name of the stand-in that gets the tables, if any
 	siblingAnswers bool      // one of the addresses leads to another replica of the app
+	foreignAnswers bool      // one of them leads to an app of another cluster
 }
 
 func (s *session) describePeers() (p peerStatus) {
@@ -164,6 +196,9 @@ func (s *session) describePeers() (p peerStatus) {
 	for _, c := range s.strangers {
 		if endpointOf(c.peer.name) == endpointOf(s.name) {
 			p.siblingAnswers = true
+		}
+		if c.peer.kind == foreignApp {
+			p.foreignAnswers = true
 		}
 	}
 	return p

@@ -107,10 +107,13 @@ func (m *Manager) codedWarnings() (all finding.List) {
 			"run floe routes standby on to stop sending tables")
 	}
 	inRIC := !v.Routes.Facts.Config().Empty()
-	var unregistered, forgotten, doubtful, sharing []string
+	var unregistered, forgotten, doubtful, sharing, displaced []string
 	sharesPort := sharingControlPort(v.Apps)
 	for _, a := range v.Apps {
 		d := m.driver(a.Name)
+		if d != nil && d.status.Load().foreignAnswers {
+			displaced = append(displaced, a.Name)
+		}
 		if d == nil || !d.status.Load().connected {
 			continue
 		}
@@ -138,6 +141,11 @@ func (m *Manager) codedWarnings() (all finding.List) {
 	if len(sharing) > 0 {
 		all.Add(finding.Advice, "RMR applications share their control port with another, so they can miss route changes and still show as current; "+
 			"give each its own RMR_CTL_PORT, and remove a stopped one with floe routes forget --force NAME: "+brief.Join(sharing, ", "))
+	}
+	if len(displaced) > 0 {
+		all.Add(finding.Advice, "processes with another cluster's route table have the addresses of RMR applications, and get no tables "+
+			"(see floe routes apps); remove these applications with floe routes forget NAME, and restart such a process if it belongs here: "+
+			brief.Join(displaced, ", "))
 	}
 	if len(doubtful) > 0 {
 		all.Add(finding.Advice, deletedMEIDsHint+": "+brief.Join(doubtful, ", "))

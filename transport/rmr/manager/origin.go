@@ -30,14 +30,24 @@ const (
 // tableID returns an id that starts with the version, for human readers. The number and the node make it unique. The
 // node's peer address is encoded because an id may not contain colons.
 func tableID(snap *snapshot, number uint64, node string) string {
-	if snap.peer == "" {
-		return fmt.Sprintf("%d.%d.%s", snap.version, number, node)
+	id := fmt.Sprintf("%d.%d-%s", snap.version, number, snap.cluster)
+	if snap.peer != "" {
+		id += "_" + base64.RawURLEncoding.EncodeToString([]byte(snap.peer))
 	}
-	return fmt.Sprintf("%d.%d_%s.%s", snap.version, number, base64.RawURLEncoding.EncodeToString([]byte(snap.peer)), node)
+	return id + "." + node
 }
 
-// tableIDStart matches the start of the table ids of every release.
-var tableIDStart = regexp.MustCompile(`^\d+\.\d+[._]`)
+// clusterTag returns the start of the cluster's id.
+func clusterTag(v *fsm.View) string { return v.ClusterID[:min(8, len(v.ClusterID))] }
+
+// tableIDStart matches the start of a table id. Its group is the clusterTag, which ids lack up to v0.12.0.
+var tableIDStart = regexp.MustCompile(`^\d+\.\d+(?:-([0-9a-f]{8}))?[._]`)
+
+// isOfOtherCluster reports whether a text starts with the table id of another cluster than that of v.
+func isOfOtherCluster(text string, v *fsm.View) bool {
+	match := tableIDStart.FindStringSubmatch(text)
+	return match != nil && match[1] != "" && match[1] != clusterTag(v)
+}
 
 // isFromFloe reports whether a node has sent a table message. Its transaction id is then the start of the table id.
 func isFromFloe(msg *proto.Message) bool { return len(msg.Src) == 0 && tableIDStart.Match(msg.XID[:]) }

@@ -27,7 +27,7 @@ func TestRunningAppsRevealTheNodeThatSentTheirTable(t *testing.T) {
 				a.Pause(false)
 				time.Sleep(time.Second)
 				routed(t, a, 100, "a:1")
-				n += len(a.History())
+				n += len(a.History()) + int(a.Stats().Queries)
 			}
 			return n
 		}

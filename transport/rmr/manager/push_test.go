@@ -382,8 +382,8 @@ func nonAckingApp(t *testing.T, change func(*Config)) (*fakeNode, *testManager, 
 // A change waits only until the app has had time to read the previous table, not for its acknowledgement.
 func TestAppThatNeverAcksGetsChangesAfterOneSecond(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		began := time.Now()
 		g, _, a := nonAckingApp(t, func(c *Config) { c.AckTimeout = time.Hour })
+		began := time.Now()
 		g.load(t, "updatert|start", "mse|100|-1|a:2", "mme_del|m1")
 		wait(t, a, "has a second table", func(a *rmrapp.App) bool { return len(a.History()) > 1 })
 		if took := time.Since(began); took < time.Second || took > 1100*time.Millisecond || kindOf(a) != routing.FullTable || routeOf(a, 100) != "a:2" || len(a.MEIDs()) != 1 {

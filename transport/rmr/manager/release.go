@@ -32,7 +32,8 @@ type pendingAcks struct {
 // settle removes the table that a is for. Apps respond in order, so the tables before it will get no response. The
 // caller must hold c.mu.
 func (c *conn) settle(a proto.Ack) {
-	if p, i := &c.pending, slices.IndexFunc(c.pending.ids, a.For); i >= 0 {
+	p := &c.pending
+	if i := p.answered(a.For); i >= 0 {
 		p.ids, p.since = slices.Delete(p.ids, 0, i+1), time.Now()
 		c.settled.Notify()
 	}

@@ -150,6 +150,11 @@ type (
 		serial uint64
 		node   string
 	}
+	// runningResult is the outcome of checkRunning.
+	runningResult struct {
+		conn    *conn
+		running bool
+	}
 	// tableRead is the outcome of checkRead.
 	tableRead struct {
 		conn  *conn
@@ -207,6 +212,13 @@ type (
 		texts        [][]byte
 		requested    bool
 		stopAtExpiry bool // interrupt the write when the lease expires
+	}
+	// checkRunning finds out whether the peer of a dialed connection is running, or paused.
+	checkRunning struct{ conn *conn }
+	// writeQuery writes the messages of an idQuery.
+	writeQuery struct {
+		conn  *conn
+		texts [][]byte
 	}
 	// startRegistration replaces any uncommitted registration.
 	startRegistration struct {
@@ -268,6 +280,8 @@ func (s *session) step(in *inputs, ev event) []action {
 		s.onWriteResult(in, ev)
 	case drained:
 		s.onDrained(ev.conn)
+	case runningResult:
+		s.onRunningResult(ev)
 	case tableRead:
 		s.onTableRead(in, ev)
 	case connLost:
@@ -361,6 +375,7 @@ func (s *session) onRequest(in *inputs, r *tableRequest) {
 		s.emit(reportMove{r, in.app.Control})
 	}
 	s.becomeRequested(r.conn)
+	r.conn.query.checking = false // if another session has yielded the connection, the result goes there
 	s.emit(attachConn{conn: r.conn})
 	s.serial, s.control, s.listenOnly = 0, r.control, false
 	s.pushedOnDialedConn = false
@@ -406,6 +421,10 @@ func (s *session) yieldOrRelease(in *inputs, successor []string) {
 	if s.conn == nil || in.connClosed || s.listenOnly || in.view.Version < fsm.Version4 ||
 		slices.Equal(s.control, successor) || slices.Contains(successor, s.conn.address) {
 		s.release()
+		return
+	}
+	if s.conn.peer.kind == standIn && s.expectsOther(in.view, s.conn.address) {
+		s.release() // it now gets a record of its own
 		return
 	}
 	if name, control := asReplica(s.name, s.control, successor); name != s.name {

@@ -24,7 +24,8 @@ type dialState struct {
 	at       time.Time // the earliest time for the next attempt
 	backoff  wake.Backoff
 	delay    time.Duration // the last value of backoff; 0 if no round has failed since the last acknowledgement
-	// vacated holds the addresses that refused their last attempt, or at which a stranger answered it.
+	// vacated has an entry for each address whose last dial failed. It is true if the address refused the connection,
+	// or a stranger answered.
 	vacated map[string]bool
 	// roundFailed is set from the end of a failed round until the default address has been considered. probe is that
 	// address while it is being dialed.
@@ -45,6 +46,8 @@ type connState struct {
 	source    ackSource // from the last acknowledgement
 	peer      identity
 	gotTable  bool // the session has sent a table on it
+	foreign   bool // the peer has acknowledged a table of another cluster
+	query     queryState
 	deltas    deltaTrial
 	drain     drainState
 
@@ -151,6 +154,7 @@ func (s *session) onDialResult(in *inputs, r dialResult) {
 		return
 	}
 
+	r.conn.query = s.planQueries(in, r.address)
 	delete(s.dialer.vacated, r.address)
 	if s.conn != nil && s.conn.suspect() && s.conn.remote != r.conn.remote {
 		s.abandonSuspect()
@@ -162,7 +166,8 @@ func (s *session) onDialResult(in *inputs, r dialResult) {
 	s.conn = r.conn
 	s.becomeStale()
 	s.emit(attachConn{conn: r.conn, startReader: true})
-	s.status.connected, s.status.address = true, r.address
+	s.status.address = r.address
+	s.status.connected = s.status.err == "" || r.conn.query.left == 0 // an unreachable app stays so until the answer
 }
 
 // abandonSuspect releases a connection whose peer has never responded. That peer may be the app after all. So the next

@@ -169,6 +169,9 @@ func (s *session) sendIfDue(in *inputs) time.Duration {
 		}
 		s.status.alias = ""
 	}
+	if wait := s.awaitAnswer(in); wait > 0 {
+		return wait
+	}
 	if requested {
 		if delay := s.reg.responseDelay(in); delay > 0 {
 			return delay
@@ -242,18 +245,8 @@ func (s *session) send(in *inputs, c *content) time.Duration {
 		end := bytes.IndexByte(texts[0], '\n') + 1
 		texts = withoutCount([][]byte{texts[0][:end], texts[0][end:]})
 	}
-	if len(texts) > 1 || s.cfg.Chunk > 0 {
-		if wait := s.awaitDrain(in); wait > 0 {
-			return wait
-		}
-	}
-	// An app that was redialed may have restarted, and may be about to send a request. Wait for that request, because
-	// the messages of this table must not interleave with those of the response. A session that only changed the
-	// address of a running app has no such doubt.
-	if len(texts) > 1 && !s.conn.accepted && s.progress.lastSent != nil && s.status.read == 0 {
-		if wait := requestTime - in.now.Sub(s.conn.opened); wait > 0 {
-			return wait
-		}
+	if wait := s.awaitTurn(in, len(texts)); wait > 0 {
+		return wait
 	}
 	if !s.conn.unconfirmed() {
 		s.emit(setUserTimeout{s.conn, retransmitTime - 5*time.Second}) // the app may be slow to read; see onTimeout
@@ -394,9 +387,11 @@ func (s *session) onAck(in *inputs, a ack) {
 	}
 	if a.conn == c {
 		c.source = a.source
+		c.foreign = c.foreign || isOfOtherCluster(a.Text, in.view)
+		c.query = queryState{}
 		s.checkPeer(in)
-		if c.peer.isStranger() {
-			return
+		if c.peer.isStranger() || !c.accepted && !c.gotTable {
+			return // the answer to a query says nothing about this session's tables
 		}
 		c.confirm()
 	}

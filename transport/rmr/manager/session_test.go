@@ -64,7 +64,13 @@ func sessionIn(t *testing.T, state sessionState) *harness {
 		g,
 	}
 	for _, ev := range []event{reconcile{}, dialed("x:2"), tick{}, writeResult{}, verdict("OK"), newRequest("x:2", "y:2")} {
-		if h.apply(ev); h.state == state {
+		h.apply(ev)
+		if _, connected := ev.(dialResult); connected {
+			h.apply(runningResult{h.conn, true})
+			h.apply(tick{})
+			h.apply(ack{conn: h.conn}) // the answer to the query
+		}
+		if h.state == state {
 			return h
 		}
 	}

@@ -19,6 +19,7 @@ type snapshot struct {
 	rewriter   *rewriter
 	senders    *senders
 	peer       string // the peer address of this node, for table ids
+	cluster    string // the clusterTag, for table ids
 	mapOnly    bool   // no routes were ever loaded, so apps keep their seed tables
 }
 
@@ -30,7 +31,7 @@ func newSnapshot(old *snapshot, v *fsm.View, node string) *snapshot {
 	self, _ := v.Member(node)
 	snap := &snapshot{
 		version: v.TableVersion(), state: v.Routes.State(), tombstones: v.Routes.Gone,
-		rewriter: newRewriter(v, node), mapOnly: v.Routes.MapOnly, peer: self.Address("peer"),
+		rewriter: newRewriter(v, node), mapOnly: v.Routes.MapOnly, peer: self.Address("peer"), cluster: clusterTag(v),
 	}
 	if old == nil {
 		snap.senders = newSenders(snap.state.Table, v.Apps)
@@ -40,7 +41,7 @@ func newSnapshot(old *snapshot, v *fsm.View, node string) *snapshot {
 		snap.rewriter = old.rewriter
 	}
 	snap.senders = old.senders.update(snap.state.Table, v.Apps)
-	if snap.version == old.version && snap.state == old.state && snap.peer == old.peer &&
+	if snap.version == old.version && snap.state == old.state && snap.peer == old.peer && snap.cluster == old.cluster &&
 		snap.rewriter == old.rewriter && snap.senders == old.senders {
 		return old
 	}

@@ -50,6 +50,23 @@ type drainState struct {
 	overdue  time.Time // when the check has taken so long that the peer may not be the app
 }
 
+// awaitTurn returns how long a table of that many messages must still wait, so that it does not mix with another.
+func (s *session) awaitTurn(in *inputs, messages int) time.Duration {
+	if messages > 1 || s.cfg.Chunk > 0 {
+		if wait := s.awaitDrain(in); wait > 0 {
+			return wait
+		}
+	}
+
+	// An app that was redialed may have restarted, and may be about to send a request. Wait for that request, because
+	// the messages of this table must not interleave with those of the response. A session that only changed the
+	// address of a running app has no such doubt.
+	if messages > 1 && !s.conn.accepted && s.progress.lastSent != nil && s.status.read == 0 {
+		return requestTime - in.now.Sub(s.conn.opened)
+	}
+	return 0
+}
+
 // awaitDrain returns how long a table must still wait for the app to empty its other sockets.
 func (s *session) awaitDrain(in *inputs) time.Duration {
 	c := s.conn

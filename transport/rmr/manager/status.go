@@ -173,7 +173,7 @@ func (m *Manager) AllApps(ctx context.Context) []AppStatus {
 			}
 		}
 		if st.StandIn != "" && st.Error == "" {
-			st.Error = fmt.Sprintf("unreachable: %s answers at %s, and gets the tables", st.StandIn, st.Address)
+			st.Error = fmt.Sprintf("unreachable: %q answers at %s, and gets the tables", st.StandIn, st.Address)
 		}
 		st.State = st.state(v)
 		out = append(out, st)
