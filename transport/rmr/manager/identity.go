@@ -97,6 +97,13 @@ func (c *connState) resemblance(control []string) (points int) {
 	return points
 }
 
+// mayReach reports whether the connection may lead to a newer process of the app's name, which has the given control
+// addresses.
+func (s *session) mayReach(successor []string) bool {
+	c := s.conn
+	return slices.Contains(successor, c.address) && c.resemblance(successor) >= c.resemblance(s.control)
+}
+
 // hostOf returns the host of HOST:PORT, or "".
 func hostOf(address string) string {
 	host, _, _ := net.SplitHostPort(address)

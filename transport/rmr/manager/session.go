@@ -419,7 +419,7 @@ func (s *session) release() {
 // keeps the connection and is served as a replica.
 func (s *session) yieldOrRelease(in *inputs, successor []string) {
 	if s.conn == nil || in.connClosed || s.listenOnly || in.view.Version < fsm.Version4 ||
-		slices.Equal(s.control, successor) || slices.Contains(successor, s.conn.address) {
+		slices.Equal(s.control, successor) || s.mayReach(successor) {
 		s.release()
 		return
 	}
