@@ -134,7 +134,8 @@ func forgetting(f *derive.Facts, endpoint string) (changes []derive.Change, ids 
 
 func (s *appService) isConnected(ctx context.Context, name string) bool {
 	return s.apps != nil && slices.ContainsFunc(s.apps.Apps(ctx), func(a api.App) bool {
-		return a.Name == name && a.State != "unreachable" && a.State != "standby"
+		getsTables := a.State != "unreachable" || a.Source != "" // perhaps another process, at its address
+		return a.Name == name && getsTables && a.State != "standby"
 	})
 }
 

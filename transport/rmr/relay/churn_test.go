@@ -160,8 +160,13 @@ func (w *churn) checkRoutes(p *process, client apitest.Client) {
 	if w.anyRunning(func(other *process) bool { return other != p && other.firstIP == p.firstIP }) {
 		sender = p.record()
 	}
+	paths := []int32{0, throughRelay}
+	if p.renumbered() && c.remembers(p.host.ip) {
+		paths = paths[:1] // to the relay, it looks like that address's application with a reused buffer; see peerIdentity
+	}
 	for _, m := range probes {
-		for _, mtype := range []int32{m.mtype, m.mtype + throughRelay} {
+		for _, offset := range paths {
+			mtype := m.mtype + offset
 			got := w.send(p, mtype, m.meid)
 			if got != m.want {
 				w.t.Errorf("%s: type %d %s arrived at %q, want %q", p, mtype, m.meid, got, m.want)

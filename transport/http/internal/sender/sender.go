@@ -83,7 +83,7 @@ func recorded(a fsm.App) process {
 func observed(v *fsm.View, statuses map[string]api.App, a fsm.App) process {
 	p := recorded(a)
 	status := statuses[a.Name]
-	if status.State == "unreachable" {
+	if status.State == "unreachable" && status.Source == "" {
 		p.unreachable = true
 		return p
 	}
