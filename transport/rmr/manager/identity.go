@@ -57,7 +57,7 @@ func (s *session) whoAnswered(v *fsm.View, c *connState) identity {
 
 	switch {
 	case who.kind != standIn:
-	case c.foreign && !s.expectsOther(v, c.address):
+	case c.foreign && !s.expectsOther(v, c.address) && !isListenOnly(v, c.source.name):
 		return identity{foreignApp, host}
 	case hasHostName(c.address):
 		return identity{} // the app's name leads to this process, whatever it calls itself
@@ -83,6 +83,12 @@ func (s *session) expectsOther(v *fsm.View, address string) bool {
 		}
 	}
 	return false
+}
+
+// isListenOnly reports whether a control address is that of a listen-only app. If it leads to the IP address of a stopped
+// app, its session only mirrors that app's.
+func isListenOnly(v *fsm.View, address string) bool {
+	return slices.ContainsFunc(v.Apps, func(a fsm.App) bool { return a.Dialed && slices.Contains(a.Control, address) })
 }
 
 // resemblance rates how well the peer matches an app's control addresses. The address at which it was reached counts for

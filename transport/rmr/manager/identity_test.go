@@ -15,6 +15,7 @@ import (
 	"floe/routing/derive"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
+	"floe/transport/rmr/proto"
 )
 
 // hostNetwork lets an app's connections come from its own IP address.
@@ -90,19 +91,20 @@ func TestWhoAnswered(t *testing.T) {
 		conn connState
 		want identity
 	}{
-		"no answer":               {connState{address: own, remote: own}, identity{}},
-		"the app":                 {connState{address: own, remote: own, source: ackSource{"kpi:2", own}}, identity{}},
-		"the app, elsewhere":      {connState{address: "kpi:2", remote: service, source: ackSource{"kpi:2", "10.0.0.5:2"}}, identity{}},
-		"the app, renamed":        {connState{address: "kpi:2", remote: service, source: ackSource{"pod:2", "10.0.0.5:2"}}, identity{}},
-		"the app, after restore":  {connState{address: own, remote: own, source: ackSource{"kpi:2", own}, foreign: true}, identity{}},
-		"its own connection":      {connState{accepted: true, source: ackSource{"rc:2", own}}, identity{}},
-		"sibling behind Service":  {connState{address: "kpi:2", remote: service, source: ackSource{"kpi:2", "10.0.0.2:2"}}, sibling},
-		"sibling behind NAT":      {connState{address: "kpi:2", remote: "10.0.0.2:2", source: ackSource{"kpi:2", "172.17.0.2:2"}}, sibling},
-		"successor":               {connState{address: own, remote: own, source: ackSource{"rc:2", own}}, identity{otherApp, "rc:1"}},
-		"another data port":       {connState{address: own, remote: own, source: ackSource{"ts:2", own}}, identity{standIn, "ts"}},
-		"registered elsewhere":    {connState{address: own, remote: own, source: ackSource{"moved:2", own}}, identity{standIn, "moved"}},
-		"another cluster":         {connState{address: own, remote: own, source: ackSource{"x:2", own}, foreign: true}, identity{foreignApp, "x"}},
-		"another cluster by name": {connState{address: "kpi:2", remote: own, source: ackSource{"x:2", own}, foreign: true}, identity{foreignApp, "x"}},
+		"no answer":                         {connState{address: own, remote: own}, identity{}},
+		"the app":                           {connState{address: own, remote: own, source: ackSource{"kpi:2", own}}, identity{}},
+		"the app, elsewhere":                {connState{address: "kpi:2", remote: service, source: ackSource{"kpi:2", "10.0.0.5:2"}}, identity{}},
+		"the app, renamed":                  {connState{address: "kpi:2", remote: service, source: ackSource{"pod:2", "10.0.0.5:2"}}, identity{}},
+		"the app, after restore":            {connState{address: own, remote: own, source: ackSource{"kpi:2", own}, foreign: true}, identity{}},
+		"the app, with a sibling's address": {connState{address: own, remote: own, source: ackSource{"kpi:2", "10.0.0.2:2"}}, identity{}},
+		"its own connection":                {connState{accepted: true, source: ackSource{"rc:2", own}}, identity{}},
+		"sibling behind Service":            {connState{address: "kpi:2", remote: service, source: ackSource{"kpi:2", "10.0.0.2:2"}}, sibling},
+		"sibling behind NAT":                {connState{address: "kpi:2", remote: "10.0.0.2:2", source: ackSource{"kpi:2", "172.17.0.2:2"}}, sibling},
+		"successor":                         {connState{address: own, remote: own, source: ackSource{"rc:2", own}}, identity{otherApp, "rc:1"}},
+		"another data port":                 {connState{address: own, remote: own, source: ackSource{"ts:2", own}}, identity{standIn, "ts"}},
+		"registered elsewhere":              {connState{address: own, remote: own, source: ackSource{"moved:2", own}}, identity{standIn, "moved"}},
+		"another cluster":                   {connState{address: own, remote: own, source: ackSource{"x:2", own}, foreign: true}, identity{foreignApp, "x"}},
+		"another cluster by name":           {connState{address: "kpi:2", remote: own, source: ackSource{"x:2", own}, foreign: true}, identity{foreignApp, "x"}},
 	} {
 		app, _ := g.View().App("kpi:1")
 		s := &session{name: app.Name, control: app.Control}
@@ -165,6 +167,9 @@ func TestStoppedAppAsksItsSuccessorOnceAndExpires(t *testing.T) {
 			wantStates(t, m, "kpi:4560 unreachable", "rc:4560 current")
 			if got := m.Apps()[0].Error; got != "unreachable: rc:4560 answers at 10.0.0.1:4561" {
 				t.Errorf("error = %q", got)
+			}
+			if len(m.ExpectedApps()) != 2 || len(m.Warnings()) > 0 {
+				t.Errorf("ExpectedApps() = %+v, Warnings() = %q, want both apps and no warning", m.ExpectedApps(), m.Warnings())
 			}
 
 			time.Sleep(6 * time.Minute)
@@ -264,6 +269,74 @@ func TestLastReplicaDoesNotGiveWayToAVanishedOne(t *testing.T) {
 
 		routed(t, startServed(t, "", onHost(t, "kpi", "10.0.0.3")), 100, "a:1")
 	})
+}
+
+func TestStandInIsServedUntilItHasARecordOfItsOwn(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		g.must(t, stoppedKPI, fsm.ChangeListeners{Add: []string{"10.0.0.1:4561"}})
+		m := serve(t, g)
+		passive := startServed(t, "", onHost(t, "e2t", "10.0.0.1"))
+		wantRoute(t, passive, "a:1")
+		wantStates(t, m, "kpi:4560 unreachable")
+		if got := m.AllApps(t.Context())[0].Error; !strings.Contains(got, `"e2t" answers`) {
+			t.Errorf("error = %q, want the stand-in's name", got)
+		}
+
+		startServed(t, m.address, onHost(t, "kpi", "10.0.0.2"))
+		wantStates(t, m, "10.0.0.1:4561 current", "kpi:4560 current")
+	})
+}
+
+func TestStrangersConnectionIsReleasedOnceItCloses(t *testing.T) {
+	h := sessionIn(t, stateStale)
+	c := h.conn
+	c.done = make(chan struct{})
+	h.apply(ack{Ack: proto.Ack{OK: true, Text: "7.1-22222222.n1"}, conn: c, source: ackSource{name: "rc:2"}})
+	if got := h.apply(tick{}); got != "" || !h.dialer.vacated["x:2"] || !h.status.foreignAnswers {
+		t.Errorf("got %q and %+v, want a refused address that is not dialed again", got, h.status)
+	}
+
+	close(c.done)
+	h.in.now = h.in.now.Add(time.Second)
+	if got := h.apply(tick{}); got != "releaseConn dialApp" || h.status.foreignAnswers {
+		t.Errorf("got %q and %+v, want no stranger", got, h.status)
+	}
+}
+
+func TestConnectionsThatCloseUnansweredAreRedialedWithABackoff(t *testing.T) {
+	h := sessionIn(t, stateDisconnected)
+	h.in.now = h.in.now.Add(time.Minute)
+	for _, address := range h.control {
+		h.apply(tick{})
+		r := dialed(address)
+		r.conn.opened = h.in.now
+		h.apply(r)
+		if got := h.apply(connLost{}); got != "releaseConn" {
+			t.Errorf("got %q, want no search for another node", got)
+		}
+	}
+	if got := h.apply(tick{}); got != "" {
+		t.Errorf("got %q, want a pause after the round", got)
+	}
+}
+
+func TestLookupsByAddressPreferTheNewestApp(t *testing.T) {
+	g := newFakeNode(t)
+	for _, host := range []string{"a", "c", "b"} {
+		g.must(t, fsm.RegisterApp{Name: host + ":1", Node: "n1", Control: []string{"10.0.0.1:2", host + ":2"}})
+	}
+	g.must(t, stoppedKPI)
+	book := &addressBook{apps: g.View().Apps}
+	got := []string{
+		appAt(g.View(), "10.0.0.1:2"),
+		book.alias(&connState{remote: "10.0.0.1:2"}).Name,
+		book.alias(&connState{source: ackSource{"c:2", "10.0.0.1:2"}}).Name,
+	}
+	if want := []string{"b:1", "b:1", "c:1"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
 
 // runProxy passes each connection to an address on to target.

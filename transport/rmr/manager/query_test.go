@@ -12,6 +12,7 @@ import (
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
+	"floe/transport/rmr/proto"
 )
 
 // newOtherCluster returns a cluster that routes type 100 to other:1.
@@ -81,6 +82,8 @@ func TestDeclaredAppIsServedDespiteAnotherClustersTable(t *testing.T) {
 	}{
 		"registered":           {fsm.RegisterApp{Name: "rc:4560", Node: "n1", Control: []string{"10.0.0.1:4561"}}, "a:1"},
 		"listener":             {fsm.ChangeListeners{Add: []string{"10.0.0.1:4561"}}, "a:1"},
+		"listener by name":     {fsm.ChangeListeners{Add: []string{"rc:4561"}}, "a:1"},
+		"namesake elsewhere":   {fsm.RegisterApp{Name: "rc:4560", Node: "n1", Control: []string{"10.0.0.7:4561"}}, "other:1"},
 		"in the inventory":     {e2t("10.0.0.1:38000"), "a:1"},
 		"only the stopped app": {e2t("10.0.0.1:4560"), "other:1"},
 		"another host":         {e2t("10.0.0.2:38000"), "other:1"},
@@ -93,7 +96,7 @@ func TestDeclaredAppIsServedDespiteAnotherClustersTable(t *testing.T) {
 			g := newFakeNode(t)
 			g.load(t, "mse|100|-1|a:1")
 			g.must(t, stoppedKPI)
-			serve(t, g)
+			serve(t, g, resolving("rc", "10.0.0.1"))
 			time.Sleep(time.Minute)
 			wantRoute(t, a, "other:1")
 
@@ -137,6 +140,55 @@ func TestQueryDelaysOnlyAppsThatDoNotAnswer(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTableWaitsForUnansweredQueries(t *testing.T) {
+	failed := func(h *harness) { h.apply(dialResult{address: "x:2", err: errNoQuorum}) }
+	for name, c := range map[string]struct {
+		prepare func(*harness)
+		want    time.Duration
+	}{
+		"failover":          {func(*harness) {}, 500 * time.Millisecond},
+		"listen-only":       {func(h *harness) { h.listenOnly = true }, 0},
+		"only MEIDs":        {func(h *harness) { h.in.view.Routes.MapOnly = true }, 250 * time.Millisecond},
+		"newcomer":          {failed, 3 * time.Second},
+		"expected newcomer": {func(h *harness) { failed(h); h.in.view.Listeners = []string{"x:2"} }, 500 * time.Millisecond},
+	} {
+		h := sessionIn(t, stateDisconnected)
+		c.prepare(h)
+		h.apply(dialed("x:2"))
+		h.apply(runningResult{&conn{}, false}) // for an earlier connection
+		h.apply(runningResult{h.conn, true})
+		if h.status.connected && h.status.err != "" {
+			t.Errorf("%s: an unreachable app counts as connected before the answer", name)
+		}
+
+		var waited time.Duration
+		for h.apply(tick{}) != "writeTable" && waited < time.Minute {
+			waited += 50 * time.Millisecond
+			h.in.now = h.in.now.Add(50 * time.Millisecond)
+		}
+		if waited != c.want || !h.status.connected {
+			t.Errorf("%s: waited %v, want %v; connected: %v", name, waited, c.want, h.status.connected)
+		}
+	}
+}
+
+// An answer that finds its connection closed leaves the app mute.
+func TestConnectionExpectsTheAnswerToAQuery(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		m := serve(t, newFakeNode(t))
+		c := newConn(m.Manager, dial(t, memnet.Listen(t).Addr().String()))
+		newDriver(m.Manager, "app:1").query(writeQuery{c, [][]byte{[]byte(idQuery)}})
+		if !c.expectsAck() {
+			t.Error("no answer is expected")
+		}
+
+		c.settle(proto.Ack{OK: true, Text: "7.1.n2"})
+		if c.expectsAck() {
+			t.Error("a second answer is expected")
+		}
+	})
 }
 
 func TestOnlyTaggedTableIDsNameAnotherCluster(t *testing.T) {

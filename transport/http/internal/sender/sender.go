@@ -103,7 +103,9 @@ func observed(v *fsm.View, statuses map[string]api.App, a fsm.App) process {
 		p.port = "" // another application has the address now, and acknowledgements have only its control port
 	}
 	p.name = name
-	p.ip = appaddr.Host(status.SourceIP)
+	if ip := appaddr.Host(status.SourceIP); net.ParseIP(ip) != nil { // with RMR_SRC_NAMEONLY, it is the name
+		p.ip = ip
+	}
 	return p
 }
 

@@ -41,7 +41,8 @@ func TestResolveReturnsTheNamesThatTheLibraryMatches(t *testing.T) {
 		{Name: "10.0.0.2:2", Source: "listener:2", SourceIP: "10.0.0.2:2"},
 		{Name: "gone:1", State: "unreachable"},
 		{Name: "service-y:1", Alias: "y:1"},
-		{Name: "stopped:1", Source: "service-z:2", SourceIP: "10.0.0.5:2"},
+		{Name: "neighbor:5", Source: "neighbor:6", SourceIP: "neighbor:6"}, // RMR_SRC_NAMEONLY
+		{Name: "stopped:1", State: "unreachable", Source: "service-z:2", SourceIP: "10.0.0.5:2"},
 		{Name: "service-z:1", Alias: "stopped:1"},
 		{Name: "10.0.0.6:2", Source: "a:2", SourceIP: "10.0.0.6:2"},
 		{Name: "10.0.0.6:4", Source: "b:4", SourceIP: "10.0.0.6:4"},
