@@ -82,6 +82,27 @@ func TestExportKeepsItsSizeLimitAndCanBePutBack(t *testing.T) {
 	})
 }
 
+func TestExportRemovesNothingThatItHasNotCopied(t *testing.T) {
+	for name, fault := range map[string]func(*Export){
+		"the walker skips an event": func(x *Export) { x.walkers[0].moved++ },
+		"a share is too short":      func(x *Export) { x.runs[0].Shares[0].To-- },
+		"a share begins before its run": func(x *Export) {
+			x.walkers[0].moved++
+			x.runs[0].Shares[0].From--
+		},
+	} {
+		spooled(t, 10, 8, func(t *testing.T, g *rig, r *testReader) {
+			x := g.NewExport(1 << 20)
+			x.Add(t.Context(), g.cursors(), 5)
+			fault(x)
+			if _, err := x.Remove(); !errors.Is(err, errNotCopied) {
+				t.Errorf("%s: Remove = %v, want %v", name, err, errNotCopied)
+			}
+			r.expect(sequence(0, 10))
+		})
+	}
+}
+
 func TestExportRemovesNothingAfterItsBacklogHasChanged(t *testing.T) {
 	for _, change := range []func(*rig, *testReader){
 		func(g *rig, r *testReader) { g.Import(r.runs(100, 105, "a", true)) },
