@@ -13,9 +13,10 @@
 // that is shorter, divided by the number of addresses. A proxy's 502, 503 or 504 counts as a broken connection.
 //
 // A change, an event, an upload or a backup sends a health check in that way, and then goes to the node that responded.
-// So a dead node is reported as unreachable rather than as an unknown outcome. Events go to a draining node last. After a
-// failure, a subscription, a watch or a publisher repeats the rule until the timeout has passed. Later calls start at the
-// address after an unresponsive node, so keep one client for all calls.
+// So a dead node is reported as unreachable rather than as an unknown outcome. Events go to a draining node last, but
+// wait for a silent one in its place only once in 30 s. After a failure, a subscription, a watch or a publisher repeats the
+// rule until the timeout has passed. Later calls start at the address after an unresponsive node, so keep one client for
+// all calls.
 //
 // Use errors.As to get the *[api.Error] from an error, and act on its Kind. An error of kind [api.Unreachable] also
 // wraps the *net.OpError that caused it, if there is one.
@@ -102,6 +103,8 @@ type Client struct {
 	answerLimit, lineLimit int
 	plan                   *api.Plan     // if set, changes are only planned; see Plan
 	first                  *atomic.Int64 // index of the address at which calls start; shared with the copies that Plan makes
+	// stayUntil is the time until which events may go to a draining node first, or nil. It is shared like first.
+	stayUntil *atomic.Pointer[time.Time]
 }
 
 // New returns a client. Call Close to release its connections.
@@ -116,7 +119,7 @@ func New(config Config) *Client {
 		TLSClientConfig:     config.TLS,
 	}
 	return &Client{config: config, http: &http.Client{Transport: transport}, answerLimit: answerLimit, lineLimit: lineLimit,
-		first: new(atomic.Int64)}
+		first: new(atomic.Int64), stayUntil: new(atomic.Pointer[time.Time])}
 }
 
 // Close closes idle connections.
@@ -154,6 +157,9 @@ func (c *Client) call(ctx context.Context, r request, out any) error {
 
 var errAvoided = errors.New("the node is draining, or in no cluster")
 
+// stayTime is how long events stay at a draining node after they have waited in vain for a silent one.
+const stayTime = 30 * time.Second
+
 // avoided returns the value for request.avoid. A node that is in no cluster still describes the one that it last knew, and
 // a draining node still takes events. Both serve only if no other node does.
 func (c *Client) avoided(r request) func(http.Header) bool {
@@ -162,6 +168,9 @@ func (c *Client) avoided(r request) func(http.Header) bool {
 	case len(c.config.Addresses) == 1:
 		return nil
 	case r.publishes():
+		if until := c.stayUntil.Load(); until != nil && time.Now().Before(*until) {
+			return nil
+		}
 		return func(h http.Header) bool { return h.Get("Floe-Draining") == "true" }
 	case local && !r.change:
 		return func(h http.Header) bool { return h.Get("Floe-Member") == "false" }

@@ -31,6 +31,7 @@ type attempt[T any] struct {
 	address string
 	request request
 	cancel  context.CancelFunc
+	avoided bool // the node has been put behind the others
 	// result and err may be read once the attempt has been received from its channel.
 	result T
 	err    error
@@ -73,6 +74,9 @@ func (f firstResponse[T]) await(ctx context.Context, from *rotation, r request) 
 		if overtookOthers := a.err == nil && i > 0; overtookOthers {
 			c.skip(pending[i-1].address)
 		}
+		if a.err == nil && a.avoided && len(pending) > 0 && r.publishes() {
+			c.stayUntil.Store(new(time.Now().Add(stayTime)))
+		}
 		if a.err == nil && f.use != nil {
 			a.err = f.use(a.address, a.request)
 		}
@@ -88,6 +92,7 @@ func (f firstResponse[T]) await(ctx context.Context, from *rotation, r request) 
 			untried = nil
 		case errors.Is(a.err, errAvoided): // its response will do after the other nodes have had their turn
 			a.request.avoid = nil
+			a.avoided = true
 			untried = append(untried, a)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -21,6 +22,8 @@ import (
 
 var failureRounds = flag.Int("failure-rounds", 1, "how often TestCallsSurviveOneFailedMachine draws each combination")
 
+var machineFaults = []string{"killed", "frozen", "unreachable", "draining", "restarting", "cut off", "left", "removed", "disk full"}
+
 // When a fault begins.
 const (
 	beforeCall = "before"
@@ -34,6 +37,7 @@ type scenario struct {
 	place             int  // of the failing node in the client's list
 	leads             bool // the failing node is the leader
 	proxy             int  // the status with which a proxy reports a failure; 0 for no proxy
+	besideDrain       bool // the client has only one other address, whose node drains
 	timing            string
 	timeout           time.Duration // of the client
 	delay             time.Duration // between the call's start and the fault; negative if the fault comes first
@@ -82,7 +86,7 @@ func TestCallsSurviveOneFailedMachine(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for range *failureRounds {
 		for _, call := range calls {
-			for _, fault := range []string{"killed", "frozen", "unreachable", "draining", "restarting", "cut off", "left", "removed", "disk full"} {
+			for _, fault := range machineFaults {
 				for _, when := range []string{beforeCall, duringCall, whileOpen} {
 					if when == whileOpen && !call.stream || fault == "cut off" && call.events {
 						continue
@@ -95,6 +99,40 @@ func TestCallsSurviveOneFailedMachine(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// The client has two addresses. One node drains, and the other fails. Each event arrives once, and only the first waits.
+func TestEventsSurviveADrainingAndAFailedMachine(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	for range *failureRounds {
+		for _, way := range slices.Sorted(maps.Keys(waysToPublish)) {
+			for _, fault := range machineFaults {
+				s := drawScenario(random, way, fault, beforeCall)
+				s.besideDrain = true
+				s.loading = 0 // an event waits at a node that is loading its data
+				memnet.Run(t, way+" "+fault, func(t *testing.T) {
+					t.Logf("%+v", s)
+					startTrial(t, s).publishRepeatedly(waysToPublish[way])
+				})
+			}
+		}
+	}
+}
+
+func (r *trial) publishRepeatedly(publish func(*testing.T, *client.Client) (int, error)) {
+	const rounds = 4
+	err := r.inTime(func() error {
+		for range rounds {
+			if _, err := publish(r.t, r.client); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	r.settle()
+	if got := r.site.timesPublished("d"); err != nil || got != rounds {
+		r.t.Errorf("got error %v and %d events, want %d", err, got, rounds)
 	}
 }
 
@@ -130,6 +168,10 @@ func startTrial(t *testing.T, s scenario) *trial {
 	list[i], list[s.place] = list[s.place], list[i]
 	r.failing = list[s.place]
 	r.healthy = list[(s.place+1)%len(list)]
+	if s.besideDrain {
+		mustSucceed(t, r.healthy.node.Drain(t.Context(), false, "test"))
+		list = slices.DeleteFunc(list, func(m *machine) bool { return m != r.failing && m != r.healthy })
+	}
 	for _, m := range list {
 		address := m.address
 		if s.proxy != 0 {

@@ -150,6 +150,44 @@ func TestEventIsNotRepeatedIfItsNodeBeginsToDrain(t *testing.T) {
 	})
 }
 
+func TestEventsAtADrainingNodeSeldomWaitForASilentOne(t *testing.T) {
+	for way, publish := range waysToPublish {
+		for other, c := range map[string]struct{ waits, stays time.Duration }{
+			"silent":   {waits: client.DefaultTimeout / 2, stays: 30 * time.Second},
+			"refusing": {},
+		} {
+			memnet.Run(t, way+" "+other, func(t *testing.T) {
+				const second = "127.0.0.2:7480"
+				heal := func() {}
+				if other == "silent" {
+					heal = memnet.Of(t).Blackhole(second)
+				}
+				first := memnet.ServeHTTP(t, &eventNode{room: 999, draining: true}).Listener.Addr().String()
+				caller := newClient(t, 0, first, second)
+
+				began := time.Now()
+				for range 10 {
+					_, err := publish(t, caller)
+					mustSucceed(t, err)
+				}
+				if took := time.Since(began); took != c.waits {
+					t.Errorf("took %v, want %v", took, c.waits)
+				}
+
+				heal()
+				back := &eventNode{room: 9}
+				server := &http.Server{Handler: back}
+				go server.Serve(memnet.ListenAt(t, second))
+				defer server.Close()
+				time.Sleep(c.stays)
+				if _, err := publish(t, caller); err != nil || back.got != "abcd" {
+					t.Errorf("the node that is back got %q: %v", back.got, err)
+				}
+			})
+		}
+	}
+}
+
 func TestOtherCallsStayAtADrainingNode(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		draining := memnet.ServeHTTP(t, &eventNode{draining: true}).Listener.Addr().String()
