@@ -49,17 +49,19 @@ const trafficAfterOutage = 2 * time.Second
 
 // fault is the runner of one outage row.
 type fault struct {
-	name   string
-	short  bool
-	inject func(*outageCluster, *lab.Node) error
-	leader bool // the victim is the leader instead of a follower
-	cold   bool // inject kills all nodes and restarts all except the victim
+	name     string
+	short    bool
+	inject   func(*outageCluster, *lab.Node) error
+	seasoned bool // the cluster has a history; see outageCluster.season
+	leader   bool // the victim is the leader instead of a follower
+	cold     bool // inject kills all nodes and restarts all except the victim
 }
 
 func outageRows(*options) []row {
 	var rows []row
 	for _, f := range []*fault{
 		{name: "leader killed", leader: true, short: true, inject: (*outageCluster).kill},
+		{name: "leader killed, after each node has led and a follower has restarted", leader: true, seasoned: true, inject: (*outageCluster).kill},
 		{name: "leader stopped (SIGSTOP)", leader: true, inject: (*outageCluster).pause},
 		{name: "leader cut off", leader: true, inject: (*outageCluster).isolate},
 		{name: "follower killed", short: true, inject: (*outageCluster).kill},
@@ -69,6 +71,7 @@ func outageRows(*options) []row {
 	} {
 		rows = append(rows, row{
 			name: f.name, table: outageTable, short: f.short, runner: f, targets: []target{{metric: outageSeconds, limit: 2}},
+			floeOnly: f.seasoned,
 		})
 	}
 	return rows
@@ -111,6 +114,11 @@ func (f *fault) measure(ctx context.Context, b *bench, s outageService) (_ time.
 		return 0, nil, err
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
+	if f.seasoned {
+		if err := c.season(ctx); err != nil {
+			return 0, nil, err
+		}
+	}
 	victim, err := c.leader(ctx)
 	if err != nil {
 		return 0, nil, err

@@ -84,6 +84,35 @@ func (c *outageCluster) restartOthers(lost *lab.Node) error {
 	return errors.Join(errs...)
 }
 
+// season lets each node of a floe cluster lead once, and then restarts a follower. The other follower is left with dead
+// connections to it.
+func (c *outageCluster) season(ctx context.Context) error {
+	var drained []*lab.Node
+	for range len(c.Nodes) - 1 {
+		leader, err := c.leader(ctx)
+		if err != nil {
+			return err
+		}
+		if _, err := c.Output(ctx, c.Binary, "drain", "--addr", leader.HTTP()); err != nil {
+			return err
+		}
+		drained = append(drained, leader)
+	}
+	for _, n := range drained {
+		if _, err := c.Output(ctx, c.Binary, "drain", "--undo", "--addr", n.HTTP()); err != nil {
+			return err
+		}
+	}
+
+	follower := drained[0]
+	if err := errors.Join(c.kill(follower), c.service.start(c, follower)); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, healthyTimeout)
+	defer cancel()
+	return c.createUntilSuccess(ctx, follower, "seasoned")
+}
+
 func (c *outageCluster) others(victim *lab.Node) []*lab.Node {
 	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n *lab.Node) bool { return n == victim })
 }

@@ -265,10 +265,7 @@ func (g *Gate) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 // RequestVote implements raft.Transport.
 func (g *Gate) RequestVote(id raft.ServerID, target raft.ServerAddress,
 	r *raft.RequestVoteRequest, reply *raft.RequestVoteResponse) error {
-	if err := g.mayCampaign(); err != nil {
-		return err
-	}
-	return g.call(id, target, controlPool, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
+	return g.askForVote(id, target, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
 		return t.RequestVote(id, to, r, reply)
 	})
 }
@@ -276,10 +273,7 @@ func (g *Gate) RequestVote(id raft.ServerID, target raft.ServerAddress,
 // RequestPreVote implements raft.WithPreVote.
 func (g *Gate) RequestPreVote(id raft.ServerID, target raft.ServerAddress,
 	r *raft.RequestPreVoteRequest, reply *raft.RequestPreVoteResponse) error {
-	if err := g.mayCampaign(); err != nil {
-		return err
-	}
-	return g.call(id, target, controlPool, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
+	return g.askForVote(id, target, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
 		return t.RequestPreVote(id, to, r, reply)
 	})
 }
