@@ -284,7 +284,7 @@ func (s *Snapshots) trim(count int) error {
 	s.corrupt = nil
 	for _, path := range obsolete {
 		s.log.Debug("old snapshot removed", "path", path)
-		if err := removeSnapshot(path); err != nil {
+		if err := removeSnapshot(path); err != nil && !errors.Is(err, os.ErrNotExist) { // an operator may have deleted it
 			return err
 		}
 	}

@@ -205,3 +205,18 @@ func TestFlippedBitInSnapshotIsDetectedOrHarmless(t *testing.T) {
 		os.WriteFile(filepath.Join(snap, name), intact, 0o600)
 	}
 }
+
+func TestDeletedOldSnapshotIsNoFailure(t *testing.T) {
+	s := openSnapshots(t, t.TempDir())
+	older := take(t, s, 1, "state")
+	take(t, s, 2, "state")
+	if err := os.RemoveAll(older); err != nil {
+		t.Fatal(err)
+	}
+
+	take(t, s, 3, "state")
+	diff(t, "list", indexes(t, s), []uint64{3, 2})
+	if err := s.health.Err(); err != nil {
+		t.Error(err)
+	}
+}
