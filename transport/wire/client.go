@@ -115,7 +115,8 @@ func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte
 		nc = w
 	}
 	if err := c.handshake(ctx, &nc, address, v, k, perStep); err != nil {
-		_ = nc.Close()
+		// Closing nc would send a TLS alert. After an interrupted write, the peer would take that for a corrupt record.
+		_ = tcp.Close()
 		return nil, &UnwelcomeError{address, err}
 	}
 	if c.opts.WrapDialled == nil && v > plainVersion {

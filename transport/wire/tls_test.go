@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/big"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -156,5 +157,50 @@ func TestPlainCallToTLSPortIsNotSent(t *testing.T) {
 			t.Errorf("silent connection not closed: %v", err)
 		}
 		eventually(t, "both counted", func() bool { return server.BadInput() >= 2 })
+	})
+}
+
+// interruptedConn fails one write, as a deadline does.
+type interruptedConn struct {
+	net.Conn
+	failNext bool
+}
+
+func (c *interruptedConn) Write(b []byte) (int, error) {
+	if c.failNext {
+		c.failNext = false
+		return 0, os.ErrDeadlineExceeded
+	}
+	return c.Conn.Write(b)
+}
+
+func TestAbortedGreetingDoesNotLookLikeCorruption(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		secure := overTLS(t)
+		l := memnet.Listen(t)
+		seen := make(chan error)
+		go func() {
+			nc, err := l.Accept()
+			if err == nil {
+				defer nc.Close()
+				_, err = secure.WrapAccepted(nc).Read(make([]byte, 1))
+			}
+			seen <- err
+		}()
+
+		c := NewClient(Options{dial: memnet.Of(t).DialContext, WrapDialled: func(nc net.Conn, address string) net.Conn {
+			raw := &interruptedConn{Conn: nc}
+			conn := secure.WrapDialled(raw, address).(*tls.Conn)
+			if err := conn.Handshake(); err != nil {
+				t.Error(err)
+			}
+			raw.failNext = true
+			return conn
+		}})
+		defer c.Close()
+		_, err := c.dialVersion(t.Context(), l.Addr().String(), kindRPC, plainVersion, time.Second)
+		if got := <-seen; err == nil || strings.Contains(got.Error(), "bad record MAC") {
+			t.Errorf("the dial returned %v, and the peer read %v", err, got)
+		}
 	})
 }
