@@ -107,7 +107,10 @@ func readBackup(ctx context.Context, s *command.Session, path string) (backupFil
 			return backupFile{}, err
 		}
 		defer f.Close()
-		if info, err := f.Stat(); err == nil && info.Size() <= maxBackupFile {
+		if info, err := f.Stat(); err == nil {
+			if info.Size() > maxBackupFile {
+				return backupFile{}, &badBackupError{path, errOversized}
+			}
 			data.Grow(int(info.Size()))
 		}
 		in = f
@@ -125,7 +128,7 @@ func readBackup(ctx context.Context, s *command.Session, path string) (backupFil
 		err = errors.New("interrupted")
 	case err = <-done:
 		if int64(data.Len()) > maxBackupFile {
-			err = fmt.Errorf("larger than %s, the limit of a backup", console.SizeText(fsm.MaxBackup))
+			err = errOversized
 		}
 	}
 	if err != nil {
@@ -135,6 +138,8 @@ func readBackup(ctx context.Context, s *command.Session, path string) (backupFil
 }
 
 const maxBackupFile = int64(fsm.MaxBackup + backup.Overhead)
+
+var errOversized = fmt.Errorf("larger than %s, the limit of a backup", console.SizeText(fsm.MaxBackup))
 
 // badBackupError reports input that could be opened, but not read as a backup.
 type badBackupError struct {

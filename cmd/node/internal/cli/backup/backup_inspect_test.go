@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -64,5 +65,17 @@ func TestInspectRejectsWhatRestoreWould(t *testing.T) {
 		if code != 1 || out != "" || !strings.Contains(errs, tt.want) {
 			t.Errorf("%s: exit code %d, stdout %q, stderr %q, want 1 and %q", name, code, out, errs, tt.want)
 		}
+	}
+}
+
+// The file has only zeros, so reading it would give another error.
+func TestInspectRefusesAnOversizedFileUnread(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "huge.backup")
+	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, maxBackupFile+1)); err != nil {
+		t.Fatal(err)
+	}
+	code, _, errs := clitest.RunPatiently(t, nil, "backup", "inspect", path)
+	if code != 1 || !strings.Contains(errs, "the limit of a backup") {
+		t.Errorf("exit code %d, stderr %q", code, errs)
 	}
 }
