@@ -229,3 +229,21 @@ func TestJoinReconnectsNodesThatHaveAllMoved(t *testing.T) {
 		wantJoin(second, first, already)
 	})
 }
+
+func TestMovedNodeRefusesToJoinAnotherCluster(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 2)
+		c.Stop()
+		moved := c.Nodes[0]
+		moved.Restart()
+		waitProblem(c, moved, "run `floe join MEMBER --addr ")
+		stranger := c.Add(func(cfg *cluster.Config) { cfg.Join = nil })
+		c.Wait("another cluster", stranger.Ready)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		if err := moved.Join(ctx, stranger.Address, "test"); !errors.Is(err, &cluster.Refused{Code: cluster.CodeOtherCluster}) {
+			t.Errorf("Join = %v, want the refusal of another cluster", err)
+		}
+	})
+}

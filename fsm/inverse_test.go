@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"floe/fsm"
@@ -49,4 +50,37 @@ func TestSimulatePredictsABatchAndInverseUndoesIt(t *testing.T) {
 	wantRefusal(t, "a second time", err, topics.ErrNoTopic)
 	n.must(t, before.Inverse(batch, after)...)
 	wantEqual(t, "after the inverse", describe(n.View()), describe(before))
+}
+
+func TestInverseLoadAgreesWithASimulation(t *testing.T) {
+	table := func(routes int, host string) fsm.ChangeRoutes {
+		block := fsm.RouteBlock{Kind: routing.FullTable}
+		for i := range int32(routes) {
+			block.Records = append(block.Records, fsm.RouteRecord{Verb: routing.Route, MType: 1000 + i, SubID: -1, Groups: [][]string{{host + ":1"}}})
+		}
+		return fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{block}}
+	}
+	n := nodeAt(fsm.ProgramVersion)
+	n.must(t, table(10, "old"))
+
+	for name, c := range map[string]struct {
+		load fsm.ChangeRoutes
+		cut  bool
+	}{
+		"few routes":   {table(5, "new"), false},
+		"short routes": {table(1500, "new"), false},
+		"long routes":  {table(1500, strings.Repeat("n", 400)), true},
+	} {
+		after, change, err := n.View().Simulate(c.load)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := n.View().InverseLoad(c.load)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantEqual(t, name+": cut", got.Cut, c.cut)
+		wantEqual(t, name+": cut in the history", len(change.Routes) < change.NRoutes, c.cut)
+		wantEqual(t, name+": blocks", got.Blocks, n.View().Inverse(fsm.Batch{Ops: []fsm.Op{c.load}}, after)[0].(fsm.ChangeRoutes).Blocks)
+	}
 }

@@ -80,3 +80,23 @@ func linkReceiver(h *Hub) *Receiver {
 	all := h.receivers()
 	return all[slices.IndexFunc(all, func(r *Receiver) bool { return r.link })]
 }
+
+// A new receiver would send the events that are about to be saved.
+func TestSuspendedHubKeepsTheReceiverOfAMovedLink(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := retryForeverGroup()
+		run := startRun(t, g, syncedConfig(t), "topic.x")
+		id := topics.Identity{Name: "topic.x"}
+		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: id, Proxy: []byte("one")}})
+		run.publish(0, 10)
+		time.Sleep(2 * time.Second)
+		old := linkReceiver(run.Hub)
+
+		run.Suspend()
+		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: id, Proxy: []byte("two")}, Replace: true})
+		time.Sleep(2 * time.Second)
+		if linkReceiver(run.Hub) != old {
+			t.Error("the link has a new receiver")
+		}
+	})
+}

@@ -211,3 +211,23 @@ func TestWorkerThatLeavesFreesNoPlaceOfAnotherOnItsConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestUnsubscribedWorkerAwaitsMoreThanRepliesUntilItsJobIsDone(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := startGroupCluster(t, 1, 0)
+		w := c.work(0, "orders", acksAfter(3*time.Second))
+		c.publish(0, "job", 1)
+		time.Sleep(time.Second)
+
+		w.client.Unsubscribe("0", 0)
+		w.client.Flush()
+		if w.client.AwaitsOnlyReplies() {
+			t.Error("the job that it holds does not count")
+		}
+
+		time.Sleep(5 * time.Second)
+		if !w.client.AwaitsOnlyReplies() {
+			t.Error("the finished job still counts")
+		}
+	})
+}

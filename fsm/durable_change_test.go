@@ -1,4 +1,4 @@
-package cluster
+package fsm_test
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 	"floe/topics"
 )
 
-func TestOnlyAChangeThatCanAffectADurableEventIsCritical(t *testing.T) {
+func TestOnlyChangesOfDurableTopicsAndOfLinksAffectDurableEvents(t *testing.T) {
 	after := func(v *fsm.View, ops ...fsm.Op) *fsm.View {
 		for _, op := range ops {
 			next, _, err := v.Simulate(op)
@@ -37,8 +37,8 @@ func TestOnlyAChangeThatCanAffectADurableEventIsCritical(t *testing.T) {
 		{fsm.Link{From: "ordinary", Remote: far}, true},
 		{fsm.DestroyTopic{Name: "linked"}, true},
 	} {
-		if got := isCritical(old, after(old, c.op)); got != c.want {
-			t.Errorf("%#v: critical is %t", c.op, got)
+		if got := after(old, c.op).AffectsDurableEvents(old, 1); got != c.want {
+			t.Errorf("%#v: got %t", c.op, got)
 		}
 	}
 }
