@@ -50,3 +50,7 @@ func (l List) texts(warnings bool) (texts []string) {
 	}
 	return texts
 }
+
+// SpoolFailing starts the text of the problem that a node's spool cannot be written. Other nodes go by it before they
+// send publishers there, also those of older releases, so it must not change.
+const SpoolFailing = "the spool is failing"

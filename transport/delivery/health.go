@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/finding"
 	"floe/transport/seldom"
 )
 
@@ -52,7 +53,7 @@ func (h *health) failed(err error) {
 	h.errors.Add(1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.failure = incident{fmt.Sprintf("the spool is failing, so backlogs are limited to memory: %v", err), time.Now()}
+	h.failure = incident{fmt.Sprintf("%s, so backlogs are limited to memory: %v", finding.SpoolFailing, err), time.Now()}
 	h.warn("spool operation failed", "error", err)
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -112,7 +113,16 @@ func wireError(err error) *api.Error {
 	var refused *cluster.Refused
 	kind := kindOf(err)
 	logIsFull := kind == api.NoSpace && errors.As(err, &refused) && refused.Elsewhere
-	return &api.Error{Kind: kind, Message: err.Error(), Elsewhere: logIsFull || diskfault.Is(err)}
+	return &api.Error{Kind: kind, Message: messageOf(err), Elsewhere: logIsFull || diskfault.Is(err)}
+}
+
+// messageOf returns the text of err. The FSM's refusal of a new group is frozen, and advises a --retry that is too short
+// for workers.
+func messageOf(err error) string {
+	if errors.Is(err, fsm.ErrGroup) {
+		return strings.Replace(err.Error(), "PATTERN --durable --retry 5s", "PATTERN --durable --retry 1m", 1)
+	}
+	return err.Error()
 }
 
 func kindOf(err error) api.Kind {

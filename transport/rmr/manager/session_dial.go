@@ -201,10 +201,10 @@ func (s *session) onDialFailure(in *inputs, address string, err error) {
 	}
 
 	s.status.connected = false
-	s.status.err = "unreachable: " + err.Error()
+	s.status.err = unreachablePrefix + err.Error()
 	if len(s.strangers) > 0 { // that explains more than the failure of another address
 		c := s.strangers[0]
-		s.status.err = "unreachable: " + strangerError{c.peer, c.address}.Error()
+		s.status.err = unreachablePrefix + strangerError{c.peer, c.address}.Error()
 	}
 	s.withdrawAck()
 	s.search.refused = s.search.refused || vacated

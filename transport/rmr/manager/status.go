@@ -48,6 +48,9 @@ type AppStatus struct {
 	StandIn string `json:"stand_in,omitempty"`
 }
 
+// unreachablePrefix starts the Error of an app that dials do not reach. The trace's ownerDisconnection goes by it.
+const unreachablePrefix = "unreachable: "
+
 // status is a session's contribution to AppStatus.
 type status struct {
 	address         string
@@ -173,7 +176,7 @@ func (m *Manager) AllApps(ctx context.Context) []AppStatus {
 			}
 		}
 		if st.StandIn != "" && st.Error == "" {
-			st.Error = fmt.Sprintf("unreachable: %q answers at %s, and gets the tables", st.StandIn, st.Address)
+			st.Error = fmt.Sprintf(unreachablePrefix+"%q answers at %s, and gets the tables", st.StandIn, st.Address)
 		}
 		st.State = st.state(v)
 		out = append(out, st)
@@ -246,7 +249,8 @@ func (m *Manager) Stats() Stats {
 // Problems describes why apps lack a route table, and names each receiver that the probes found silent once.
 func Problems(v *fsm.View) []string { return Findings(v).Problems() }
 
-// Findings returns the texts of [Problems] with their codes.
+// Findings returns the texts of [Problems] with their codes. The trace's ownerProblems finds endpoints in the texts with
+// the code AppUnreachable, between spaces, commas and semicolons.
 func Findings(v *fsm.View) (all finding.List) {
 	var waiting []string
 	if v.Routes.MapOnly && v.Routes.State().MEIDs.Len() > 0 {

@@ -114,6 +114,8 @@ func (p *Prober) probeForStatus(ctx context.Context) time.Duration {
 
 // ReceiverProblems names the receivers of derived routes that this node cannot reach, if it is the leader. It
 // leaves out the withdrawn receivers, which the route manager reports.
+//
+// The trace's ownerProblems finds endpoints in these texts, between spaces, commas and semicolons.
 func (p *Prober) ReceiverProblems() []string {
 	if !p.config.Group.IsLeader() {
 		return nil

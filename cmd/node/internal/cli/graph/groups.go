@@ -61,7 +61,7 @@ ordinary queue group, which gets each event at most once.`,
 }
 
 func runGroupAdd(ctx context.Context, s *command.Session, c *command.Call) error {
-	add := func(to *client.Client) error { return explainGroupAdd(to.AddGroup(ctx, c.Args[0], c.Args[1])) }
+	add := func(to *client.Client) error { return explainNoGroups(to.AddGroup(ctx, c.Args[0], c.Args[1])) }
 	if !c.Flags.Changed("prefetch") {
 		return s.RunFlow(c, s.RequestFlow(c, add))
 	}
@@ -71,7 +71,7 @@ func runGroupAdd(ctx context.Context, s *command.Session, c *command.Call) error
 	}
 	set := func(to *client.Client) error {
 		err := to.SetGroup(ctx, op.Topic, op.Name, op.Prefetch)
-		return explainGroupAdd(explainUnknownFlag(err, "prefetch"))
+		return explainNoGroups(explainUnknownFlag(err, "prefetch"))
 	}
 	return s.RunFlow(c, s.RequestFlow(c, set))
 }
@@ -81,15 +81,6 @@ func runGroupRemove(ctx context.Context, s *command.Session, c *command.Call) er
 		return explainNoGroups(to.RemoveGroup(ctx, c.Args[0], name))
 	}
 	return s.RunFlow(c, s.RemovalFlow(c, c.Args[1:], remove))
-}
-
-// explainGroupAdd rewords the refusal of a new group. The FSM's text is frozen, and advises a --retry that is too short for workers.
-func explainGroupAdd(err error) error {
-	e, ok := errors.AsType[*api.Error](err)
-	if ok {
-		e.Message = strings.Replace(e.Message, "PATTERN --durable --retry 5s", "PATTERN --durable --retry 1m", 1)
-	}
-	return explainNoGroups(err)
 }
 
 // explainNoGroups replaces the error of a node that lacks the endpoints for groups.

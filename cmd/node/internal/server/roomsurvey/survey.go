@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/cluster/finding"
 	"floe/cmd/node/internal/server/peercall"
 	"floe/transport/http/api"
 )
@@ -71,4 +72,4 @@ func (s *Survey) Elsewhere(ctx context.Context) bool {
 func hasRoom(q *api.Queues) bool { return q != nil && q.SpoolBytes < q.SpoolLimit/8*7 }
 
 // isSpoolFailure goes by the text, because the problem's code also stands for any refused publish.
-func isSpoolFailure(problem string) bool { return strings.HasPrefix(problem, "the spool is failing") }
+func isSpoolFailure(problem string) bool { return strings.HasPrefix(problem, finding.SpoolFailing) }
