@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"bytes"
 	"testing"
 	"time"
@@ -146,4 +147,16 @@ func TestIndirectSubscriberDoesNotReturnToAWithdrawnAddress(t *testing.T) {
 		time.Sleep(time.Second)
 		wantEqual(t, next.executedEvents(), []string{"second"})
 	})
+}
+
+func TestOnlyAResponseOfTheLocatorEndsACacheEntry(t *testing.T) {
+	for failure, kept := range map[error]bool{errInactive: false, ErrNotRegistered: false, context.DeadlineExceeded: true} {
+		l := newLocator(nil)
+		p := indirect("manager")
+		l.store(locatorKey(&p), make([]proto.Endpoint, 1))
+		l.accept(&p, nil, failure)
+		if _, found := l.cached(locatorKey(&p), -1); found != kept {
+			t.Errorf("after %q, the entry is kept: %v", failure, found)
+		}
+	}
 }
