@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/linux"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 	"floe/transport/http/api"
@@ -23,6 +24,7 @@ import (
 func TestPrometheusAlertsOnEachHarmUntilItsRemedy(t *testing.T) {
 	runSituations(t, map[string]func(*testing.T){
 		"unmounted spool":   spoolDiskIsUnmounted,
+		"full spool volume": spoolVolumeFillsUp,
 		"changed spool":     spoolDirChanges,
 		"replaced node":     nodeWithBacklogIsReplaced,
 		"keep exceeded":     subscriberOutstaysKeep,
@@ -102,6 +104,24 @@ func spoolDiskIsUnmounted(t *testing.T) {
 	s.first.Start()
 	s.first.WaitReady()
 	subscriber.WaitEvents(backlogEvents)
+	s.awaitRecovery()
+}
+
+func spoolVolumeFillsUp(t *testing.T) {
+	needs.Root(t, "mounting a file system")
+	volume := t.TempDir()
+	if err := linux.MountTmpfs(volume, "size=32m"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = linux.Detach(volume) })
+	s := startMonitoredSite(t, 1, "--spool-dir", volume)
+	s.makeDurable()
+
+	filler := filepath.Join(volume, "filler")
+	replaceFile(t, filler, strings.Repeat("x", 31<<20))
+	s.awaitLastingAlert(`alertname="FloeProblem",code="spool"`)
+
+	replaceFile(t, filler, "")
 	s.awaitRecovery()
 }
 

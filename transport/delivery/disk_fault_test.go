@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/fsm"
 	"floe/topics"
 	"floe/transport/delivery/internal/spool/crashfs"
 	"floe/transport/internal/diskfault"
@@ -58,4 +59,27 @@ func TestRefusalIsMarkedOnlyIfTheDiskHasCausedIt(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestEmptySpoolFollowsItsDisk(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		for _, step := range []struct {
+			disk, limit int64
+			problem     string
+		}{
+			{disk: 1, problem: "the spool's disk is full"},
+			{disk: 1 << 20, limit: 1 << 19},
+			{disk: 1, problem: "the spool's disk is full"},
+		} {
+			run.disk.Resize(step.disk)
+			time.Sleep(6 * time.Second)
+			run.wantStatus(step.problem, "")
+			if used, limit := run.budget.store.Spool(); used != 0 || limit != step.limit {
+				t.Errorf("on a disk of %d bytes, the spool has %d of %d, want 0 of %d", step.disk, used, limit, step.limit)
+			}
+		}
+
+		run.g.Commit(fsm.DropPolicy{Pattern: run.g.View().Policies[0].Pattern})
+		run.wantStatus("", "")
+	})
 }

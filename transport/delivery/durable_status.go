@@ -153,6 +153,9 @@ func (h *Hub) spoolProblems() (problems finding.List) {
 		add("the spool is full, so durable topics refuse events", owner, held.Events, held.Bytes)
 		return problems
 	}
+	if store.DiskFull() && slices.ContainsFunc(v.Policies, isDurable) {
+		return finding.Of(finding.Spool, "the spool's disk is full, so durable topics refuse events; free space on the file system of "+h.budget.config.SpoolDir)
+	}
 	for _, b := range store.OverShare() {
 		add("the spool is full for a durable topic that has used its share, so that topic refuses events", b.Reader.Owner(), b.Events, b.Bytes)
 	}

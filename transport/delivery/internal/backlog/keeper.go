@@ -24,6 +24,8 @@ const (
 	// recheck is how often free disk space is measured and drained segments are released while the spool is not empty,
 	// and how soon a failed disk operation is retried.
 	recheck = time.Second
+	// idleRecheck is how often free disk space is measured while the spool is empty. Other nodes go by its limit.
+	idleRecheck = 5 * time.Second
 	// A log whose oldest event has waited longer than lagging is the first to leave memory.
 	lagging = 2 * time.Second
 )
@@ -68,6 +70,8 @@ func (s *Store) sleep(mark int64) time.Duration {
 		return 0
 	case s.spool.Used()+s.beside.Load() > 0 || s.excess.Load() > 0 || s.draining && s.config.SpoolBytes > 0 || s.writes.busy.Load():
 		return max(time.Millisecond, recheck-time.Since(s.checkedAt))
+	case s.config.SpoolBytes > 0:
+		return max(time.Millisecond, idleRecheck-time.Since(s.checkedAt))
 	}
 	return noWork
 }
@@ -75,9 +79,6 @@ func (s *Store) sleep(mark int64) time.Duration {
 // checkDisk releases drained segments, and gives way to other files.
 func (s *Store) checkDisk() {
 	s.sweep()
-	if s.spool.Used()+s.beside.Load() == 0 {
-		return
-	}
 	allowed, err := s.measure()
 	for err == nil && s.spool.Used() > allowed && s.dropSegments(s.spool.Used()-allowed, errDiskLow) {
 	}

@@ -145,6 +145,11 @@ func (s *Store) giveWay(bytes int64) error {
 	return ErrFull
 }
 
+// DiskFull reports whether the disk leaves no room for an event, or for the last one that lacked room, even in an empty spool.
+func (s *Store) DiskFull() bool {
+	return s.diskBound.Load() && spool.Footprint(max(1, s.lacking.Load())) > s.capacity.Load()
+}
+
 // Full returns the owner and size of the largest durable backlog, if the last event that lacked room still would.
 func (s *Store) Full() (owner []byte, largest State) {
 	if lacking := s.lacking.Load(); lacking == 0 || s.fits(lacking) {
