@@ -52,6 +52,7 @@ var allowed = map[string]string{
 	"transport/trace":        "cluster/wake",
 	"transport/wire":         "transport/internal/... transport/seldom transport/socket transport/resolve cluster/wake",
 
+	"transport/internal/appaddr": "fsm",
 	"transport/internal/auth":    "fsm topics/access transport/certs",
 	"transport/internal/icelink": "topics transport/ice/proto",
 	"transport/internal/proxies": "transport/ice/proto",
