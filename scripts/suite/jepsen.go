@@ -105,6 +105,9 @@ func createLab(o options) (*lab.Lab, error) {
 	if o.Workload.operated() {
 		c.Nodes, c.FarNodes = len(o.machines()[lab.HomeSite]), len(o.machines()[lab.FarSite])
 	}
+	if o.hasNeighbor() {
+		c.FarNodes = 1
+	}
 	l, err := lab.Create(c)
 	if err != nil && os.Geteuid() == 0 && !o.needs(nemesis.Root) && !c.NamedHost { // root in a container may not create namespaces
 		c.Loopback = true

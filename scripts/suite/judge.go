@@ -102,6 +102,11 @@ func makeReport(dir string) (*report.Page, error) {
 	if err := errors.Join(err, draw(p, ops, notes, dir)); err != nil {
 		return nil, err
 	}
+	if f.hasRecords() {
+		if err := judgeRecords(p, ops, dir); err != nil {
+			return nil, err
+		}
+	}
 	status := check.StatusRun{Verdicts: p.Verdicts, Ops: ops, Notes: notes, Faults: f.Faults, QuietFrom: f.QuietFrom}
 	p.Verdicts = append(p.Verdicts, check.SilentHarm(status), check.FalseAlarms(status))
 	p.Conclude(f.Expectations)
@@ -196,6 +201,9 @@ func judgeCluster(p *report.Page, f runInfo, ops []history.Op, configurations []
 		p.Verdicts = append(p.Verdicts, check.Untested(check.EqualReplicas, "needs two nodes"))
 	}
 	p.Verdicts = append(p.Verdicts, judgeFaults(f, ops)...)
+	if f.Workload.has("graph") && !f.External {
+		p.Verdicts = append(p.Verdicts, check.Watches(ops))
+	}
 	if f.Workload.has("bulk") {
 		p.Verdicts = append(p.Verdicts, check.Bulk(ops))
 	}

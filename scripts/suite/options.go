@@ -188,6 +188,8 @@ func parseOptions(args []string) (options, error) {
 		return o, usage(jepsenUsage, "the workload federation starts its own clusters, so it cannot be used with --addr")
 	case o.Workload.has(durable) && o.external():
 		return o, usage(jepsenUsage, "the workload durable must know which disks were lost, so it cannot be used with --addr")
+	case o.Workload.has(recordsWorkload) && o.external():
+		return o, usage(jepsenUsage, "the workload records changes access, so it cannot be used with --addr")
 	case linked && o.Workload.has("members"):
 		return o, usage(jepsenUsage, "the workloads federation and members cannot run together; use --nemesis churn")
 	}

@@ -37,7 +37,7 @@ func (r *run) createOperator() error {
 		if err != nil {
 			return err
 		}
-		if machines != nil {
+		if len(r.options.machines()[name]) > 0 {
 			r.programs.Sites = append(r.programs.Sites, workload.Site{Name: name, Nodes: machines})
 		}
 	}
@@ -77,6 +77,7 @@ func (r *run) finishProcedures(ctx context.Context) {
 	defer stop()
 	r.watchNodes(ctx, &watching)
 	r.operator.Finish()
+	r.finishRecords(ctx)
 	r.programs.PublishRound()
 	awaited := func(v check.Verdict) bool {
 		return v.IsBroken() && (v.Check == check.ProceduresNoLoss || v.Check == check.RMRApplications)

@@ -67,6 +67,8 @@ type run struct {
 	probe      *workload.Probe
 	federation *workload.Federation
 	paths      *workload.Paths
+	records    *workload.Records
+	farRecords *workload.Records
 	programs   *workload.Programs
 	// operator is nil unless the run has programs. Its procedures change nodes and far.
 	operator *operator.Operator
@@ -95,6 +97,8 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 	}
 	if l != nil {
 		l.OnProcess = r.log.NoteProcess
+	}
+	if l != nil && !o.hasNeighbor() {
 		var err error
 		if r.far, err = labNodes(l, l.Site(true)); err != nil {
 			return nil, err
@@ -156,6 +160,12 @@ func (r *run) close() error {
 	}
 	if r.paths != nil {
 		r.paths.Close()
+	}
+	if r.records != nil {
+		r.records.Close()
+	}
+	if r.farRecords != nil {
+		r.farRecords.Close()
 	}
 	if r.programs != nil {
 		r.programs.Close()
@@ -438,6 +448,7 @@ func (r *run) finish(ctx context.Context) error {
 	if r.durable != nil {
 		r.durable.Finish(ctx)
 	}
+	r.finishRecords(ctx)
 	routes := ""
 	for _, step := range []func(context.Context){
 		func(ctx context.Context) { routes = workload.Final(ctx, r.log, r.serving()) },

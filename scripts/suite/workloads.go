@@ -18,7 +18,7 @@ type workloads []string
 var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk", "backlogs", "nats"}
 
 // specialWorkloads lists the workloads that run only if they are named.
-var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures, paths}
+var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures, paths, recordsWorkload}
 
 // scenarioWorkloads is the default for a scenario on a cluster that the suite starts.
 var scenarioWorkloads = workloads{"graph", "routes", "meids", "events", "nats"}
@@ -53,7 +53,7 @@ func parseWorkloads(text string) (workloads, error) {
 
 // String writes workloads as parseWorkloads reads them.
 func (w workloads) String() string {
-	if len(w) == len(allWorkloads) && !w.has(federation) && !w.has(durable) {
+	if len(w) == len(allWorkloads) && !slices.ContainsFunc(specialWorkloads, w.has) {
 		return all
 	}
 	return strings.Join(w, ",")
@@ -87,7 +87,7 @@ func (r *run) createWorkloads() {
 			Routes: chosen.has("routes"), MEIDs: chosen.has("meids")}
 	}
 	if chosen.has("routes") {
-		r.routes = &workload.Routes{Log: r.log, Nodes: r.nodes, Seed: seed, Apps: r.apps}
+		r.routes = &workload.Routes{Log: r.log, Nodes: r.nodes, Seed: seed, Apps: r.apps, Staged: r.lab != nil}
 	}
 	if chosen.has("meids") {
 		r.meids = &workload.MEIDs{Log: r.log, Nodes: r.nodes, Seed: seed, Apps: r.apps}
@@ -130,6 +130,11 @@ func (r *run) createWorkloads() {
 
 // setUp sets up each workload in turn. The cluster must be healthy.
 func (r *run) setUp(ctx context.Context) error {
+	if r.options.hasRecords() {
+		if err := r.setUpRecords(ctx); err != nil {
+			return err
+		}
+	}
 	if r.paths != nil {
 		if err := r.paths.Setup(ctx); err != nil {
 			return err
@@ -246,6 +251,12 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 	}
 	if r.durable != nil {
 		all.Go(func() { r.durable.Run(ctx) })
+	}
+	if r.records != nil {
+		all.Go(func() { r.records.Run(ctx, r.nodes) })
+	}
+	if r.graph != nil && r.lab != nil {
+		all.Go(func() { workload.Watch(ctx, r.log, r.nodes) })
 	}
 	stale := workload.StaleReader{Log: r.log, Nodes: r.nodes, SkipRoutes: r.lab == nil && r.apps == nil}
 	if r.apps != nil {

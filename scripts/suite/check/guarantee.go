@@ -16,6 +16,8 @@ const (
 	EqualReplicas      ID = "equal-replicas"
 	StableIdentities   ID = "stable-identities"
 	AtomicRouteTables  ID = "atomic-route-tables"
+	RecordsKept        ID = "records-kept"
+	WatchComplete      ID = "watch-complete"
 	LargeChanges       ID = "large-changes"
 	Membership         ID = "membership"
 	CorruptionDetected ID = "corruption-detected"
@@ -126,6 +128,10 @@ var Guarantees = []Guarantee{
 		"A topic id is never reused, and the proxy of a topic never changes"},
 	{AtomicRouteTables, Consistency, "--workload routes or meids",
 		"No reader sees a partly loaded route table"},
+	{RecordsKept, Consistency, "--workload records, or a procedure that restores or recovers",
+		"Every node has each kind of record as acknowledged, also after a snapshot, a restore or a recovery"},
+	{WatchComplete, Consistency, "--workload graph on a cluster that the suite starts",
+		"A watch gets each change once and in order, or a gap"},
 	{LargeChanges, Consistency, "--workload bulk",
 		"A change of several megabytes is atomic and durable"},
 	{Membership, Consistency, "--workload members",

@@ -44,8 +44,11 @@ var operationNames = map[string]string{
 	"orphans":  "step of an orphans fault",
 	"mixed":    "step of a mixed fault",
 
-	ProcedureOp: "procedure",
-	HealthOp:    "floe status --check",
+	SetRecordOp:   "change record",
+	ListRecordsOp: "list records",
+	WatchOp:       "watch changes",
+	ProcedureOp:   "procedure",
+	HealthOp:      "floe status --check",
 }
 
 // OperationName returns the human-readable name of an operation's Func.

@@ -116,12 +116,12 @@ func (c *setChecker) checkRecord(node, name string, r record, exists bool) {
 // checkUnexpected reports the topics and links that no client created.
 func (c *setChecker) checkUnexpected(o history.Op) {
 	for _, name := range sortedKeys(o.Out.Topics) {
-		if c.topics[name] == nil {
+		if c.topics[name] == nil && !isRecord(name) {
 			c.addViolation("%s: topic %s exists, but no client created it", o.Node, name)
 		}
 	}
 	for _, key := range sortedKeys(o.Out.Links) {
-		if c.links[key] == nil && !isBulk(key) {
+		if c.links[key] == nil && !isBulk(key) && !isRecord(key) {
 			c.addViolation("%s: link %s exists, but no client created it", o.Node, key)
 		}
 	}

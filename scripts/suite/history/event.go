@@ -62,6 +62,11 @@ type Value struct {
 	// Owner is an MEID's owner, or the leader in a "digest" result. Owners maps MEIDs to their owners.
 	Owner  string            `json:"owner,omitempty"`
 	Owners map[string]string `json:"owners,omitempty"`
+	// Records maps the names of records to their values. A removal has the value "".
+	Records map[string]string `json:"records,omitempty"`
+	// Watched holds the indexes of the changes that a watch sent, and Listed those of the latest changes in floe history.
+	Watched []uint64 `json:"watched,omitempty"`
+	Listed  []uint64 `json:"listed,omitempty"`
 	// Session identifies which of the client's connections served a read.
 	Session uint64 `json:"session,omitempty"`
 	// Voters lists the ids of the voting members.

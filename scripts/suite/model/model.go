@@ -163,6 +163,8 @@ func (m *Model) apply(op fsm.Op) (bool, error) {
 		return m.unsubscribe(o), nil
 	case fsm.AddGroup:
 		return m.addGroup(o), nil
+	case fsm.SetGroup:
+		return m.addGroup(fsm.AddGroup{Topic: o.Topic, Name: o.Name}), nil
 	case fsm.DropGroup:
 		return m.dropGroup(o), nil
 	case fsm.Reap:

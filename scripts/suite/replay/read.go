@@ -159,8 +159,42 @@ func (l *Log) loadBase(dir string) error {
 	if err := state.Restore(from); err != nil {
 		return err
 	}
+
+	start := l.independentAfter(state.View().Index)
+	for _, e := range l.Entries {
+		if e.Data != nil && state.View().Index < e.Index && e.Index <= start {
+			state.Apply(&raft.Log{Index: e.Index, Term: e.Term, Data: e.Data})
+		}
+	}
+
 	l.Base, err = model.From(state.View())
 	return err
+}
+
+// independentAfter returns the first index, from base on, after which the model can replay the log. The model takes neither
+// staged routes nor remembered requests from a snapshot, so no later command may depend on them.
+func (l *Log) independentAfter(base uint64) uint64 {
+	begun := map[uint64]uint64{} // the index of each load's first part
+	for _, e := range l.Entries {
+		c, err := fsm.DecodeCommand(e.Data)
+		if err != nil || e.Index > l.Applied {
+			continue // the replay reports a command that cannot be decoded
+		}
+
+		dependent := c.Repeat && c.Base < l.first()
+		switch op := c.Op.(type) {
+		case fsm.StageRoutes:
+			if op.Part == 0 && begun[op.Load] == 0 {
+				begun[op.Load] = e.Index
+			}
+		case fsm.CommitRoutes:
+			dependent = dependent || begun[op.Load] <= base
+		}
+		if dependent {
+			base = max(base, e.Index)
+		}
+	}
+	return base
 }
 
 // String describes the range of indexes that the log covers.

@@ -28,6 +28,8 @@ type Programs struct {
 	InService func(node string) bool
 	// Host is the address of the subscribers and the applications.
 	Host string
+	// Managed holds the records of each site that has them. Deploy changes them, and Audit reads them on every member.
+	Managed map[string]*Records
 
 	// busy holds the flows that carry events all the time, and quiet those that do so only in PublishRound.
 	busy, quiet []*flow

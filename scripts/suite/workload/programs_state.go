@@ -27,6 +27,10 @@ func (p *Programs) recordItem(kind check.RecordKind, i item, value uint64) {
 
 // Deploy adds a quiet durable flow and a new route table to a site, and publishes a round.
 func (p *Programs) Deploy(ctx context.Context, site string) error {
+	if managed := p.Managed[site]; managed != nil {
+		_ = managed.changeAll(ctx, p.Members(site)) // a record that an earlier procedure lost cannot be removed
+	}
+
 	f := p.durableFlow(site, fmt.Sprint(len(p.quiet)))
 	p.quiet = append(p.quiet, f)
 	if err := p.listen(f, true); err != nil {
@@ -76,6 +80,9 @@ func (p *Programs) Audit(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("read the state of %s: %w", s.Name, err)
 		}
+		if err := p.auditRecords(ctx, s.Name); err != nil {
+			return err
+		}
 		items = append(items, tableItem(s.Name))
 	}
 	for _, f := range p.flows() {
@@ -86,6 +93,20 @@ func (p *Programs) Audit(ctx context.Context) error {
 	}
 	for _, i := range items {
 		p.recordItem(check.ItemFound, i, p.present[i])
+	}
+	return nil
+}
+
+func (p *Programs) auditRecords(ctx context.Context, site string) error {
+	managed := p.Managed[site]
+	if managed == nil {
+		return nil
+	}
+
+	for _, n := range p.Members(site) {
+		if err := Retry(ctx, func() error { return managed.Read(ctx, n) }); err != nil {
+			return fmt.Errorf("read the records on %s: %w", n.Name, err)
+		}
 	}
 	return nil
 }

@@ -23,6 +23,8 @@ type Routes struct {
 	Seed  uint64
 	// Apps must be started before Setup.
 	Apps *Apps
+	// Staged makes every third table so large that floe loads it in parts.
+	Staged bool
 
 	last atomic.Uint64 // number of the newest table
 }
@@ -30,6 +32,8 @@ type Routes struct {
 const (
 	writerPace = 350 * time.Millisecond
 	readerPace = 450 * time.Millisecond
+	// stagedRepeats is how often a large table repeats its first record. That keeps the replicated state small.
+	stagedRepeats = 9000
 )
 
 // Setup loads the first table. The cluster must be healthy.
@@ -38,7 +42,7 @@ func (r *Routes) Setup(ctx context.Context) error {
 	defer c.Close()
 	number := r.last.Add(1)
 	p := r.Log.Invoke("setup", r.Nodes[0].Name, "load", "routes", &history.Value{Table: number})
-	loaded, err := c.LoadRoutes(ctx, r.Apps.table(number), nil)
+	loaded, err := c.LoadRoutes(ctx, r.table(number), nil)
 	if !recordOutcome(p, "load", &history.Value{Version: loaded.Version}, err) {
 		return fmt.Errorf("load the first table: %w", err)
 	}
@@ -103,7 +107,7 @@ func (w *tableWriter) step() {
 func (w *tableWriter) load(i int) {
 	number := w.routes.last.Add(1)
 	p := w.invoke(i, "load", &history.Value{Table: number})
-	loaded, err := w.clients[i].LoadRoutes(uncancelled, w.routes.Apps.table(number), nil)
+	loaded, err := w.clients[i].LoadRoutes(uncancelled, w.routes.table(number), nil)
 	recordOutcome(p, "load", &history.Value{Version: loaded.Version}, err)
 }
 
@@ -136,14 +140,20 @@ func (w *tableWriter) conditional(i int) {
 }
 
 // table returns the text of the complete table with the given number.
-func (a *Apps) table(number uint64) string {
+func (r *Routes) table(number uint64) string {
+	repeats := 1
+	if r.Staged && number%3 == 0 {
+		repeats = stagedRepeats
+	}
+
 	var b strings.Builder
-	fmt.Fprintf(&b, "newrt|start\nmse|%d|-1|%s\n", check.FirstMarker, check.MarkerEndpoint(number))
+	b.WriteString("newrt|start\n")
+	b.WriteString(strings.Repeat(fmt.Sprintf("mse|%d|-1|%s\n", check.FirstMarker, check.MarkerEndpoint(number)), repeats))
 	for i := range check.RouteCount {
-		fmt.Fprintf(&b, "mse|%d|-1|%s\n", check.FirstRoute+i, strings.Join(a.endpoints(check.Side(number)), ";"))
+		fmt.Fprintf(&b, "mse|%d|-1|%s\n", check.FirstRoute+i, strings.Join(r.Apps.endpoints(check.Side(number)), ";"))
 	}
 	fmt.Fprintf(&b, "mse|%d|-1|%%meid\nmse|%d|-1|%s\nnewrt|end|%d\n", check.ByMEID, check.LastMarker,
-		check.MarkerEndpoint(number), check.RouteCount+3)
+		check.MarkerEndpoint(number), check.RouteCount+2+repeats)
 	return b.String()
 }
 
