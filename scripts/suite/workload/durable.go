@@ -83,7 +83,7 @@ func (d *Durable) Setup(ctx context.Context) error {
 				return fmt.Errorf("set up the durable topic on %s: %w", n.Name, err)
 			}
 		}
-		if err := d.addGroup(ctx, site); err != nil {
+		if err := d.addGroups(ctx, site); err != nil {
 			return err
 		}
 	}

@@ -27,10 +27,12 @@ const (
 	workerHang = 2 * time.Second
 )
 
-// durableGroup is the durable queue group of one cluster. It has two nats.go workers for each node, of which one crashes.
+// durableGroup is a durable queue group of one cluster. The group groupName has two nats.go workers for each node, of
+// which one crashes.
 type durableGroup struct {
 	check.DurableSubscriber
 	workload *Durable
+	queue    string
 	number   int
 	nodes    []Node
 	// declared is set once all nodes know the group.
@@ -40,13 +42,21 @@ type durableGroup struct {
 	badSince sync.Map // from durableEvent to time.Time
 }
 
-// addGroup declares a site's group. If the site has nodes of an older release, that waits until they are upgraded.
-func (d *Durable) addGroup(ctx context.Context, site Site) error {
-	g := &durableGroup{workload: d, number: len(d.subscribers) + len(d.groups), nodes: site.Nodes,
-		DurableSubscriber: check.DurableSubscriber{Name: site.Name + "-group", Site: site.Name, Group: true, Pipeline: !d.MixedReleases}}
-	d.groups = append(d.groups, g)
-	if err := g.declare(ctx); err != nil && !needsUpgrade(err) {
-		return err
+// addGroups declares a site's groups. If the site has nodes of an older release, that waits until they are upgraded.
+func (d *Durable) addGroups(ctx context.Context, site Site) error {
+	queues := []string{groupName}
+	if !d.MixedReleases {
+		queues = append(queues, slowGroup, deferringGroup, absentGroup)
+	}
+
+	for _, queue := range queues {
+		g := &durableGroup{workload: d, queue: queue, number: len(d.subscribers) + len(d.groups), nodes: site.Nodes}
+		g.DurableSubscriber = check.DurableSubscriber{Name: site.Name + "-group-" + queue, Site: site.Name, Group: true,
+			Pipeline: queue == groupName && !d.MixedReleases}
+		d.groups = append(d.groups, g)
+		if err := g.declare(ctx); err != nil && !needsUpgrade(err) {
+			return err
+		}
 	}
 	return nil
 }
@@ -62,7 +72,7 @@ func needsUpgrade(err error) bool {
 func (g *durableGroup) declare(ctx context.Context) error {
 	for _, n := range g.nodes {
 		c := newClient(n)
-		err := errors.Join(c.AddGroup(ctx, resultTopic, groupName), c.AddGroup(ctx, durableTopic, groupName))
+		err := errors.Join(c.AddGroup(ctx, resultTopic, groupName), c.AddGroup(ctx, durableTopic, g.queue))
 		if err == nil {
 			_, err = c.Topic(ctx, durableTopic)
 		}
@@ -86,6 +96,10 @@ func (g *durableGroup) run(ctx context.Context) {
 	defer all.Wait()
 	for i := range g.nodes {
 		nodes := slices.Concat(g.nodes[i:], g.nodes[:i])
+		if g.queue != groupName {
+			all.Go(func() { pace(ctx, durablePace, func() { g.workLagging(ctx, nodes) }) })
+			continue
+		}
 		for _, h := range []habit{behaves, crashes} {
 			all.Go(func() { pace(ctx, durablePace, func() { g.work(ctx, nodes, h, durableTopic, g.answer) }) })
 		}
@@ -102,7 +116,7 @@ func (g *durableGroup) work(ctx context.Context, nodes []Node, h habit, topic st
 		return
 	}
 	defer conn.Close()
-	sub, err := conn.QueueSubscribeSync(topic, groupName)
+	sub, err := conn.QueueSubscribeSync(topic, g.queue)
 	if err != nil {
 		return
 	}
@@ -128,21 +142,27 @@ func dialAnyNATS(nodes []Node) (*nats.Conn, error) {
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))...)
 }
 
+// refuseOnce marks an event as refused, and reports whether it was not before.
+func (g *durableGroup) refuseOnce(e durableEvent) bool {
+	_, again := g.refused.LoadOrStore(e, true)
+	return !again
+}
+
+func (g *durableGroup) record(e durableEvent, m *nats.Msg, refused bool) {
+	now := g.workload.Records.Now()
+	g.workload.Records.Write(check.DurableRecord{Publisher: e.publisher, Seq: e.seq, Subscriber: g.Name,
+		ID: m.Header.Get("floe.id"), Plain: m.Reply == "", Refused: refused, Span: check.Span{Start: now, End: now}})
+}
+
 // answer records an event, and acknowledges or refuses it. If the answer is lost, the event comes again.
 func (g *durableGroup) answer(conn *nats.Conn, m *nats.Msg) {
 	d, e := g.workload, parseDurableEvent(string(m.Data))
 	if !d.released.Load() {
 		time.Sleep(workTime)
 	}
-	now := d.Records.Now()
-	r := check.DurableRecord{Publisher: e.publisher, Seq: e.seq, Subscriber: g.Name, ID: m.Header.Get("floe.id"),
-		Plain: m.Reply == "", Span: check.Span{Start: now, End: now}}
-	if e.seq%nakEvery == 0 {
-		_, again := g.refused.LoadOrStore(e, true)
-		r.Refused = !again
-	}
-	d.Records.Write(r)
-	if r.Refused {
+	refuses := e.seq%nakEvery == 0 && g.refuseOnce(e)
+	g.record(e, m, refuses)
+	if refuses {
 		_ = m.Nak()
 		return
 	}
