@@ -261,17 +261,8 @@ func (o *options) setDefaults() {
 	if o.file != nil {
 		return
 	}
-	if o.Nemesis == nil && o.Workload.operated() {
-		o.Nemesis = append(nemesis.ProcedureKinds(), schedule.Kill, schedule.Pause, schedule.Partition)
-	}
-	if o.Nemesis == nil && o.Workload.has(durable) {
-		o.Nemesis = nemesis.DiskKeepingKinds()
-	}
-	if o.Nemesis == nil && o.Workload.has(federation) {
-		o.Nemesis = append(slices.Clip(nemesis.SiteKinds), schedule.Recover)
-	}
 	if o.Nemesis == nil {
-		o.Nemesis = nemesis.DefaultKinds()
+		o.Nemesis = o.defaultKinds()
 	}
 	if o.Time == 0 {
 		o.Time = 2 * time.Minute

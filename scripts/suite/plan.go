@@ -245,7 +245,30 @@ func (o options) schedule() []schedule.Step {
 	if o.scenario != nil {
 		return o.scenario.Steps
 	}
-	return o.cluster().Schedule(o.Seed, o.Nemesis, o.faultTime())
+	return o.cluster().Schedule(o.Seed, o.Nemesis, o.faultTime(), o.firstKinds()...)
+}
+
+// firstKinds returns the faults with which a default run begins. It compares the kinds, because the command that
+// repeats a run names them. A hook's default is whatever it supports.
+func (o options) firstKinds() []schedule.Kind {
+	if !o.external() && !slices.Equal(o.Nemesis, o.defaultKinds()) {
+		return nil
+	}
+	first := []schedule.Kind{schedule.Kill, schedule.Partition, schedule.Power}
+	return slices.DeleteFunc(first, func(k schedule.Kind) bool { return !o.injects(k) })
+}
+
+// defaultKinds returns the kinds of fault of a random run without --nemesis.
+func (o options) defaultKinds() []schedule.Kind {
+	switch {
+	case o.Workload.operated():
+		return append(nemesis.ProcedureKinds(), schedule.Kill, schedule.Pause, schedule.Partition)
+	case o.Workload.has(durable):
+		return nemesis.DiskKeepingKinds()
+	case o.Workload.has(federation):
+		return append(slices.Clip(nemesis.SiteKinds), schedule.Recover)
+	}
+	return nemesis.DefaultKinds()
 }
 
 // minTimeForLasting is the shortest random run that includes a lasting fault.

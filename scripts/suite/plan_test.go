@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -130,6 +131,26 @@ func TestScenarioChangesRoutesByDefaultOnlyOnItsOwnCluster(t *testing.T) {
 		o.user.hook.Nodes = nodeNames(3)
 		if err := o.compile(); err != nil || o.Workload.String() != want {
 			t.Errorf("%q: workload %s, %v; want %s", flags, o.Workload, err, want)
+		}
+	}
+}
+
+func TestDefaultRunAndItsRepetitionBeginWithAKillAndAPartition(t *testing.T) {
+	for seed := range 25 {
+		for _, name := range []string{all, durable, federation, procedures} {
+			o, err := parseOptions([]string{"--workload", name, "--seed", strconv.Itoa(seed + 1)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			steps := o.schedule()
+			if len(steps) < 2 || steps[0].Kind != "kill" || steps[1].Kind != "partition" {
+				t.Errorf("%s: %v", o.command(), steps)
+			}
+
+			again, err := parseOptions(strings.Fields(o.command())[2:])
+			if err != nil || again.scenarioText() != o.scenarioText() {
+				t.Errorf("%s has another plan (error %v)", o.command(), err)
+			}
 		}
 	}
 }

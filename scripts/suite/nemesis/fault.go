@@ -151,9 +151,9 @@ func ParseKinds(text string) ([]schedule.Kind, error) {
 }
 
 // Schedule draws the steps of a seed; see [schedule.Make].
-func (c Cluster) Schedule(seed uint64, kinds []schedule.Kind, length time.Duration) []schedule.Step {
+func (c Cluster) Schedule(seed uint64, kinds []schedule.Kind, length time.Duration, first ...schedule.Kind) []schedule.Step {
 	var steps []schedule.Step
-	for _, s := range schedule.Make(seed, c.home(), c.sources(kinds), length) {
+	for _, s := range schedule.Make(seed, c.home(), c.sources(kinds), length, c.sources(first)...) {
 		if _, masked := c.Masking(steps, s); !masked {
 			s.Number, s.Text = len(steps)+1, c.Format(s)
 			steps = append(steps, s)

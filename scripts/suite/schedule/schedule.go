@@ -26,8 +26,9 @@ type Source struct {
 }
 
 // Make generates a schedule for nodes numbered from 1. No fault starts in the first second, and all end within length.
-// The schedule is empty if there are no sources or the first fault does not fit.
-func Make(seed uint64, nodes int, sources []Source, length time.Duration) []Step {
+// The schedule is empty if there are no sources or the first fault does not fit. It begins with one step of each of
+// the sources in first, which do not overlap.
+func Make(seed uint64, nodes int, sources []Source, length time.Duration, first ...Source) []Step {
 	if len(sources) == 0 {
 		return nil
 	}
@@ -37,6 +38,9 @@ func Make(seed uint64, nodes int, sources []Source, length time.Duration) []Step
 	outer := -1 // the index of the latest step that needs a quorum
 	for at < length {
 		source := sources[d.IntN(len(sources))]
+		if len(steps) < len(first) {
+			source = Source{Draw: first[len(steps)].Draw, Alone: true}
+		}
 		if plot, takes := source.plot(d); plot != nil {
 			if at = max(at, healed) + time.Second; at+takes > length {
 				continue
