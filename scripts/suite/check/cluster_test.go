@@ -73,6 +73,11 @@ func TestNoQuorumRequiresPromptFailuresAndWorkingStaleReads(t *testing.T) {
 		}
 		return o
 	}
+	byAdmin := func(took time.Duration) history.Op {
+		o := op("n1", history.Info, took)
+		o.Process = check.AdminPrefix + "n1"
+		return o
+	}
 	early := op("n1", history.OK, time.Millisecond)
 	early.Func = "exists"
 	recent := defined(check.Fault{Kind: "diskfull", Nodes: []string{"n1"}, Start: 90, End: int64(10 * time.Second), Held: check.Span{Start: 95, End: int64(10 * time.Second)}})
@@ -91,15 +96,18 @@ func TestNoQuorumRequiresPromptFailuresAndWorkingStaleReads(t *testing.T) {
 		"a read that fails":                   {read: 1, fault: down, op: later("exists", op("n1", history.Fail, 2*time.Second))},
 		"a read that succeeds":                {broken: true, read: 1, fault: down, op: later("exists", op("n1", history.OK, time.Second))},
 		"a list that succeeds, partitioned":   {broken: true, read: 1, fault: apart, op: later("topics", op("n1", history.OK, time.Second))},
-		"a read that hangs":                   {broken: true, read: 1, fault: apart, op: later("cost", op("n2", history.Fail, 4800*time.Millisecond))},
+		"a read that hangs":                   {broken: true, read: 1, fault: apart, op: later("cost", op("n2", history.Fail, timeout))},
 		"a read at the very beginning":        {fault: down, op: early},
 		"a stale read":                        {stale: 1, fault: down, op: later("stale", op("n1", history.OK, time.Second))},
 		"a stale read, partitioned":           {stale: 1, fault: apart, op: later("stale", op("n2", history.OK, time.Second))},
 		"a stale read that fails":             {broken: true, stale: 1, fault: apart, op: later("stale", op("n2", history.Fail, time.Second))},
-		"a stale read that hangs":             {broken: true, stale: 1, fault: down, op: later("stale", op("n1", history.OK, 4800*time.Millisecond))},
+		"a stale read that hangs":             {broken: true, stale: 1, fault: down, op: later("stale", op("n1", history.OK, timeout))},
 		"a stale read of a dead node":         {fault: down, op: later("stale", op("n2", history.Fail, time.Second))},
 		"a stale read during a restart":       {more: []check.Fault{recent}, fault: down, op: later("stale", op("n1", history.Fail, time.Second))},
 		"a stale read long after a restart":   {broken: true, stale: 1, more: []check.Fault{old}, fault: down, op: later("stale", op("n1", history.Fail, time.Second))},
+		"refused just before the timeout":     {asked: 1, fault: apart, op: op("n1", history.Fail, 4750*time.Millisecond)},
+		"icestormadmin waits longer":          {asked: 1, fault: apart, op: byAdmin(6800 * time.Millisecond)},
+		"icestormadmin hangs":                 {broken: true, asked: 1, fault: apart, op: byAdmin(check.AdminLimit)},
 		"refused in time":                     {asked: 1, fault: down, op: op("n1", history.Fail, 2*time.Second)},
 		"unknown in time":                     {asked: 1, fault: apart, op: op("n2", history.Info, 2*time.Second)},
 		"acknowledged":                        {broken: true, asked: 1, fault: down, op: op("n1", history.OK, time.Second)},

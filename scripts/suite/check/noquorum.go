@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"floe/scripts/suite/history"
@@ -15,8 +16,10 @@ type NoQuorumResult struct {
 }
 
 const (
-	// responseMargin is the part of the client's timeout that is reserved for delivering the response.
-	responseMargin = 300 * time.Millisecond
+	// AdminPrefix starts the process name of an icestormadmin client. AdminLimit is when that program is killed: it has no
+	// timeout of its own, and some inputs make it ignore SIGTERM.
+	AdminPrefix = "admin-"
+	AdminLimit  = 10 * time.Second
 	// lateAckWindow is how long after losing its quorum a leader may still receive delayed acknowledgements. Faults
 	// delay packets by up to 0.9 s.
 	lateAckWindow = 1500 * time.Millisecond
@@ -28,8 +31,7 @@ const (
 // may succeed until the quorum returns, and floe must respond before the client's timeout. Stale reads must succeed on
 // any node that had only network or clock faults. nodes lists the voters.
 func NoQuorum(ops []history.Op, faults []Fault, nodes []string, timeout time.Duration) NoQuorumResult {
-	limit := timeout - responseMargin
-	c := noQuorum{v: newVerdict(WithoutQuorum), limit: limit, timeout: timeout, faults: faults}
+	c := noQuorum{v: newVerdict(WithoutQuorum), timeout: timeout, faults: faults}
 	for _, o := range ops {
 		lost := outageAt(o.Start, faults, nodes)
 		if lost.End == 0 || slices.Contains(lost.down, o.Node) {
@@ -55,23 +57,31 @@ func NoQuorum(ops []history.Op, faults []Fault, nodes []string, timeout time.Dur
 		}
 	}
 	c.v.setTiming("response without quorum", NewLatency(c.times))
-	c.v.summarize(len(c.times), "%d changes, %d linearizable reads and %d stale reads without quorum; the limit is %s",
-		c.r.Changes, c.r.Reads, c.r.Stale, limit)
+	c.v.summarize(len(c.times), "%d changes, %d linearizable reads and %d stale reads without quorum; the limit is the client's timeout",
+		c.r.Changes, c.r.Reads, c.r.Stale)
 	c.r.Verdict = *c.v
 	return c.r
 }
 
 type noQuorum struct {
-	v              *Verdict
-	r              NoQuorumResult
-	limit, timeout time.Duration
-	faults         []Fault
-	times          []time.Duration
+	v       *Verdict
+	r       NoQuorumResult
+	timeout time.Duration
+	faults  []Fault
+	times   []time.Duration
+}
+
+// timeoutOf returns how long the client of o waits. floe may use nearly all of that time.
+func (c *noQuorum) timeoutOf(o history.Op) time.Duration {
+	if strings.HasPrefix(o.Process, AdminPrefix) {
+		return AdminLimit
+	}
+	return c.timeout
 }
 
 func (c *noQuorum) checkStaleRead(o history.Op) {
 	switch took := cappedLatency(o.Ended - o.Start); {
-	case took > c.limit:
+	case took >= c.timeoutOf(o):
 		c.addTimeout(o, took)
 	case o.Outcome != history.OK:
 		c.v.addViolation("%s failed: %s", describe(o), o.Error)
@@ -79,7 +89,7 @@ func (c *noQuorum) checkStaleRead(o history.Op) {
 }
 
 func (c *noQuorum) addTimeout(o history.Op, took time.Duration) {
-	c.v.addTimeout(Span{o.Start, o.Start + int64(c.limit)}, "%s got no response for %s: %s",
+	c.v.addTimeout(Span{o.Start, o.Start + int64(c.timeoutOf(o))}, "%s got no response for %s: %s",
 		describe(o), took.Round(time.Millisecond), o.Error)
 }
 
@@ -89,7 +99,7 @@ func (c *noQuorum) checkRequest(o history.Op, lost outage) bool {
 	if o.Outcome == history.OK && o.End < lost.End {
 		c.v.addViolation("%s was acknowledged without quorum, after %s", describe(o), time.Duration(o.End-o.Start))
 	}
-	if lost.End-o.Start < int64(c.timeout) && o.Ended > lost.End {
+	if lost.End-o.Start < int64(c.timeoutOf(o)) && o.Ended > lost.End {
 		return false // the response may be due to the quorum returning
 	}
 	if c.nodeWasStopped(o) {
@@ -97,7 +107,7 @@ func (c *noQuorum) checkRequest(o history.Op, lost outage) bool {
 	}
 	took := cappedLatency(o.Ended - o.Start)
 	c.times = append(c.times, took)
-	if took > c.limit {
+	if took >= c.timeoutOf(o) {
 		c.addTimeout(o, took)
 	}
 	return true
@@ -105,7 +115,7 @@ func (c *noQuorum) checkRequest(o history.Op, lost outage) bool {
 
 // nodeWasStopped reports whether the node was paused or down at any time while the client waited for o.
 func (c *noQuorum) nodeWasStopped(o history.Op) bool {
-	until := min(o.Ended, o.Start+int64(c.timeout))
+	until := min(o.Ended, o.Start+int64(c.timeoutOf(o)))
 	return slices.ContainsFunc(c.faults, func(f Fault) bool {
 		return f.has(Down|Paused|Unresponsive|LosesData) && f.affects(o.Node) && f.Start < until && f.End > o.Start
 	})

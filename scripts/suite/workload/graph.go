@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
 	"floe/transport/http/api"
 )
@@ -63,7 +64,7 @@ func (g *Graph) Run(ctx context.Context) {
 		}
 		all.Go(func() { g.watchProxies(ctx, n, stream(g.Seed, 1000+i)) })
 		if g.Admin != "" {
-			a := &adminWorker{graph: g, node: n, process: "admin-" + n.Name, random: stream(g.Seed, 2000+i)}
+			a := &adminWorker{graph: g, node: n, process: check.AdminPrefix + n.Name, random: stream(g.Seed, 2000+i)}
 			all.Go(func() { pace(ctx, slowed(adminPace, g.Nodes), a.step) })
 		}
 	}

@@ -11,17 +11,13 @@ import (
 	"time"
 
 	"floe/scripts/floetest/linux"
+	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
 	"floe/scripts/suite/ice"
 )
 
-const (
-	// adminPace is how often an icestormadmin is started at each node.
-	adminPace = 1500 * time.Millisecond
-	// adminLimit is when an icestormadmin process is killed. It has no timeout of its own, and some inputs make it
-	// ignore SIGTERM.
-	adminLimit = 10 * time.Second
-)
+// adminPace is how often an icestormadmin is started at each node.
+const adminPace = 1500 * time.Millisecond
 
 // adminWorker changes the graph through ZeroC's icestormadmin, with one process for each operation.
 type adminWorker struct {
@@ -84,13 +80,13 @@ func (a *adminWorker) do(function, key string, v *history.Value, command string)
 
 // run runs icestormadmin and returns its output, which is empty on success.
 func (a *adminWorker) run(command string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), adminLimit) // let an operation in flight outlive the run
+	ctx, cancel := context.WithTimeout(context.Background(), check.AdminLimit) // let an operation in flight outlive the run
 	defer cancel()
 	proxy := fmt.Sprintf(`%s/TopicManager:tcp -h "%s" -p %d`, cmp.Or(a.node.Instance, ice.Manager.Category),
 		a.node.IceHost, a.node.IcePort)
 	cmd := exec.CommandContext(ctx, a.graph.Admin, "--IceStormAdmin.TopicManager.Default="+proxy, "-e", command)
 	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{}, syscall.SIGKILL)
-	cmd.WaitDelay = adminLimit
+	cmd.WaitDelay = check.AdminLimit
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
