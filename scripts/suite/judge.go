@@ -226,7 +226,7 @@ func judgeDelivery(p *report.Page, f runInfo, ops []history.Op, notes []history.
 		errs = append(errs, judgeMessages(p, f, ops, dir))
 	}
 	if f.Workload.has("events") {
-		errs = append(errs, judgeEvents(p, f, dir))
+		errs = append(errs, judgeEvents(p, f, dir), judgeSteering(p, f, ops, dir))
 	}
 	if f.Workload.has("backlogs") {
 		errs = append(errs, judgeBacklogs(p, f, ops, notes, dir))
@@ -244,16 +244,23 @@ func peakMemory() int64 {
 	return int64(usage.Maxrss) << 10
 }
 
-// draw adds the timeline to the report, and links to the visualizations of non-linearizable histories.
+// draw adds the timeline to the report, and links to the logs and to the visualizations of non-linearizable histories.
 func draw(p *report.Page, ops []history.Op, notes []history.Event, dir string) error {
 	var delivered []int
 	if p.Events != nil {
 		delivered = p.Events.PerSecond
 	}
 	p.Timeline = report.MakeTimeline(ops, notes, delivered)
-	pages, err := filepath.Glob(filepath.Join(dir, "history-*.html"))
-	for _, page := range pages {
-		p.Pictures = append(p.Pictures, filepath.Base(page))
+
+	files, err := os.ReadDir(dir)
+	for _, file := range files {
+		switch name := file.Name(); {
+		case !numberedReportFile.MatchString(name):
+		case filepath.Ext(name) == ".log":
+			p.Logs = append(p.Logs, name)
+		default:
+			p.Pictures = append(p.Pictures, name)
+		}
 	}
 	return err
 }

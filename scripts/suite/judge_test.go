@@ -317,3 +317,18 @@ func TestJudgeDecidesLimitOnLostEvents(t *testing.T) {
 		wantInOrder(t, text, fmt.Sprintf("%d of 1 deliveries were lost", 1-c.deliveries))
 	}
 }
+
+func TestReportLinksOnlyTheLogsOfTheRun(t *testing.T) {
+	dir := writeRun(t, allTopics, 1)
+	for _, name := range []string{"n2.log", "nginx.log"} {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	_, page, _ := judged(t, dir)
+	wantInOrder(t, page, "Times count from", "UTC", `href="history.jsonl"`, `href="n2.log"`)
+	if strings.Contains(page, "nginx") {
+		t.Error("the report links a file of the user")
+	}
+}

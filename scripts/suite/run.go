@@ -33,15 +33,15 @@ type run struct {
 	maxGap time.Duration
 	// patience is for symptom.Witness. Only tests set it.
 	patience time.Duration
-	// zero is the time from which progress messages count.
-	zero time.Time
-	log  *history.Log
-	sent *history.Log
-	got  *history.Log
+	log      *history.Log
+	sent     *history.Log
+	got      *history.Log
 	// messages is the log of RMR messages.
 	messages *history.Log
 	// backlogLog, natsLog, durableLog, programLog and pathLog hold the records of those workloads.
 	backlogLog, natsLog, durableLog, programLog, pathLog *history.Log
+	// steeringLog holds the events on the topics that change.
+	steeringLog *history.Log
 	// linkSent and linkGot are like sent and got, for the federation workload.
 	linkSent, linkGot *history.Log
 
@@ -58,6 +58,7 @@ type run struct {
 	meids      *workload.MEIDs
 	apps       *workload.Apps
 	events     *workload.Events
+	steering   *workload.Steering
 	members    *workload.Members
 	bursts     *workload.Bursts
 	bulk       *workload.Bulk
@@ -77,18 +78,19 @@ type run struct {
 }
 
 func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
-	r := &run{options: o, lab: l, nodes: nodes, runInfo: newRunInfo(o, l), zero: time.Unix(0, o.Started), maxGap: maxGap}
+	r := &run{options: o, lab: l, nodes: nodes, runInfo: newRunInfo(o, l), maxGap: maxGap}
 	r.runInfo.Schedule, r.runInfo.Impossible = o.plan().Steps, o.impossible()
 	if o.scenario != nil {
 		r.runInfo.ScenarioName = filepath.Base(o.scenarioPath)
 	}
 	start := time.Now()
+	r.runInfo.Date = start.UTC()
 	for _, f := range []struct {
 		log  **history.Log
 		name string
 	}{{&r.log, historyFile}, {&r.sent, sentFile}, {&r.got, gotFile}, {&r.messages, messageFile},
 		{&r.backlogLog, backlogFile}, {&r.natsLog, natsFile}, {&r.linkSent, linkSentFile}, {&r.linkGot, linkGotFile},
-		{&r.durableLog, durableFile}, {&r.programLog, programFile}, {&r.pathLog, pathFile}} {
+		{&r.durableLog, durableFile}, {&r.programLog, programFile}, {&r.pathLog, pathFile}, {&r.steeringLog, steeringFile}} {
 		log, err := history.Create(filepath.Join(o.Report, f.name), start)
 		if err != nil {
 			return nil, err
@@ -138,6 +140,7 @@ func (r *run) close() error {
 	}
 	if r.events != nil {
 		r.events.Close()
+		r.steering.Close()
 	}
 	if r.federation != nil {
 		r.federation.Release()
@@ -172,7 +175,7 @@ func (r *run) close() error {
 	}
 	return errors.Join(r.log.Close(), r.sent.Close(), r.got.Close(), r.messages.Close(), r.backlogLog.Close(),
 		r.natsLog.Close(), r.linkSent.Close(), r.linkGot.Close(), r.durableLog.Close(), r.programLog.Close(),
-		r.pathLog.Close())
+		r.pathLog.Close(), r.steeringLog.Close())
 }
 
 // execute starts the cluster and runs the safety and liveness phases. An error means that the run is invalid and the
@@ -255,10 +258,8 @@ func (r *run) start(ctx context.Context) error {
 	}
 	// A slow start must not shorten the fault-free phase.
 	r.options.Started = max(r.options.Started, time.Now().Add(-setUpTime).UnixNano())
-	if r.options.scenario != nil {
-		r.zero = time.Now()
-	}
-	r.printProgress("the cluster is up: %d nodes, faults begin", len(r.everyNode()))
+	r.printProgress("the cluster is up: %d nodes, faults begin; times count from %s", len(r.everyNode()),
+		r.runInfo.Date.Format("15:04:05.000 MST"))
 	return r.runInfo.save(r.options.Report)
 }
 
@@ -479,7 +480,7 @@ func (r *run) complete() bool {
 		return false // reading the logs would take longer than waiting for deliveries to stop
 	}
 	result, err := eventResult(r.runInfo, r.options.Report)
-	return err == nil && result.LostAfterFaults == 0
+	return err == nil && result.LostAfterFaults == 0 && r.steeringComplete()
 }
 
 // natsComplete reports whether the NATS messages that have arrived so far pass all checks.
@@ -491,5 +492,5 @@ func (r *run) natsComplete() bool {
 func (r *run) phase(name string) { r.log.Note("phase", "", name, nil) }
 
 func (r *run) printProgress(format string, args ...any) {
-	fmt.Printf("%6.1fs  %s\n", time.Since(r.zero).Seconds(), fmt.Sprintf(format, args...))
+	fmt.Printf("%6.1fs  %s\n", time.Duration(r.log.Now()).Seconds(), fmt.Sprintf(format, args...))
 }

@@ -26,6 +26,7 @@ const (
 	messageFile  = "messages.jsonl"
 	backlogFile  = "backlogs.jsonl"
 	natsFile     = "nats.jsonl"
+	steeringFile = "steering.jsonl"
 	durableFile  = "durable.jsonl"
 	programFile  = "procedures.jsonl"
 	pathFile     = "paths.jsonl"
@@ -88,7 +89,7 @@ type runInfo struct {
 
 // newRunInfo describes a run that is about to start. l is nil if the user started the cluster.
 func newRunInfo(o options, l *lab.Lab) runInfo {
-	f := runInfo{options: o, Command: o.command(), Date: time.Now().UTC(), Machine: runtime.NumCPU(),
+	f := runInfo{options: o, Command: o.command(), Machine: runtime.NumCPU(),
 		Schedule: o.schedule(),
 		Network:  "one network namespace per node", Commit: commit(),
 		Versions: map[string]string{"go": runtime.Version(), "icestormadmin": output("icestormadmin", "--version")}}

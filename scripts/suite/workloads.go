@@ -81,6 +81,7 @@ func (r *run) createWorkloads() {
 	}
 	if chosen.has("events") {
 		r.events = &workload.Events{Log: r.log, Sent: r.sent, Got: r.got, Nodes: r.nodes, Seed: seed}
+		r.steering = &workload.Steering{Log: r.log, Records: r.steeringLog, Nodes: r.nodes, Seed: seed, Host: r.clientHost()}
 	}
 	if chosen.messages() {
 		r.apps = &workload.Apps{Log: r.log, Messages: r.messages, Nodes: r.nodes, Seed: seed,
@@ -93,10 +94,7 @@ func (r *run) createWorkloads() {
 		r.meids = &workload.MEIDs{Log: r.log, Nodes: r.nodes, Seed: seed, Apps: r.apps}
 	}
 	if chosen.has("bursts") {
-		r.bursts = &workload.Bursts{Log: r.log, Nodes: r.nodes, Seed: seed, Host: r.nodes[0].Local}
-		if r.lab != nil {
-			r.bursts.Host = r.lab.ClientHost()
-		}
+		r.bursts = &workload.Bursts{Log: r.log, Nodes: r.nodes, Seed: seed, Host: r.clientHost()}
 	}
 	if chosen.has("bulk") {
 		r.bulk = &workload.Bulk{Log: r.log, Nodes: r.nodes, Seed: seed}
@@ -202,6 +200,9 @@ func (r *run) setUp(ctx context.Context) error {
 			return err
 		}
 		r.runInfo.Subscribers = r.events.Subscribers()
+		if err := r.steering.Setup(); err != nil {
+			return fmt.Errorf("set up the topics that change: %w", err)
+		}
 	}
 	return nil
 }
@@ -230,6 +231,7 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 	}
 	if r.events != nil {
 		all.Go(func() { r.events.Run(ctx) })
+		all.Go(func() { r.steering.Run(ctx) })
 	}
 	if r.members != nil {
 		all.Go(func() { r.members.Run(ctx) })

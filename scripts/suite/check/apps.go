@@ -50,7 +50,7 @@ func checkVersionOrder(v *Verdict, app string, pushes []history.Op) int {
 	regressions := 0
 	for i, o := range pushes {
 		if o.Out.Version == 0 {
-			v.addViolation("%s received a table without a version", app)
+			v.addViolation("%s received a table without a version in %s", app, describe(o))
 		}
 		if o.Out.Version >= newest {
 			newest = o.Out.Version
@@ -58,8 +58,8 @@ func checkVersionOrder(v *Verdict, app string, pushes []history.Op) int {
 		}
 		later := slices.ContainsFunc(pushes[i+1:], func(l history.Op) bool { return l.Out.Version >= newest })
 		if !later {
-			v.addViolation("%s received version %d after version %d, and was never brought up to date",
-				app, o.Out.Version, newest)
+			v.addViolation("%s received version %d after version %d, and was never brought up to date; see %s",
+				app, o.Out.Version, newest, describe(o))
 			continue
 		}
 		regressions++

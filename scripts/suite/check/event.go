@@ -168,13 +168,13 @@ func (c *eventChecker) deliver(g EventDelivery) {
 	event, sent := c.sent[eventID{g.Publisher, g.Seq}]
 	sub, subscribed := c.subscribers[g.Subscriber]
 	if !sent || !subscribed {
-		c.intact.addViolation("%s got event %s/%d, but the event or the subscriber is unknown",
-			g.Subscriber, g.Publisher, g.Seq)
+		c.intact.addViolation("%s got %s, but the event or the subscriber is unknown",
+			g.Subscriber, g.describe())
 		return
 	}
 	c.checkContent(g, c.run.Sent[event])
 	if c.count[sub][event] == 1 {
-		c.once.addViolation("%s got event %s/%d of %s more than once", g.Subscriber, g.Publisher, g.Seq, g.Origin)
+		c.once.addViolation("%s got %s of %s more than once", g.Subscriber, g.describe(), g.Origin)
 	}
 	c.count[sub][event] = min(c.count[sub][event]+1, 2)
 	k := stream{g.Subscriber, g.Publisher}
@@ -189,13 +189,13 @@ func (c *eventChecker) checkPath(g EventDelivery) {
 	cost, linked := c.run.Links[g.Origin+">"+g.Topic]
 	if !linked {
 		c.hops.addLoss(g.Time, []string{g.Subscriber, g.Origin},
-			"%s on %s got event %s/%d published on %s, which is not linked to that topic",
-			g.Subscriber, g.Topic, g.Publisher, g.Seq, g.Origin)
+			"%s on %s got %s published on %s, which is not linked to that topic",
+			g.Subscriber, g.Topic, g.describe(), g.Origin)
 		return
 	}
 	if !costAllows(cost, g.Cost) {
-		c.costs.addViolation("%s got event %s/%d of cost %d over link %s>%s of cost %d",
-			g.Subscriber, g.Publisher, g.Seq, g.Cost, g.Origin, g.Topic, cost)
+		c.costs.addViolation("%s got %s of cost %d over link %s>%s of cost %d",
+			g.Subscriber, g.describe(), g.Cost, g.Origin, g.Topic, cost)
 	}
 }
 
@@ -211,11 +211,11 @@ func costAllows(link, event int32) bool {
 func (c *eventChecker) checkContent(g EventDelivery, s Publication) {
 	switch {
 	case s.Topic != g.Origin || s.Cost != g.Cost:
-		c.intact.addViolation("%s got event %s/%d as %s cost %d, want %s cost %d",
-			g.Subscriber, g.Publisher, g.Seq, g.Origin, g.Cost, s.Topic, s.Cost)
+		c.intact.addViolation("%s got %s as %s cost %d, want %s cost %d",
+			g.Subscriber, g.describe(), g.Origin, g.Cost, s.Topic, s.Cost)
 	case g.Context != fmt.Sprint(s.Cost) && (g.Context != "" || s.Cost != 0): // the context may omit a cost of 0
-		c.intact.addViolation("%s got event %s/%d with context cost %q, want %d",
-			g.Subscriber, g.Publisher, g.Seq, g.Context, s.Cost)
+		c.intact.addViolation("%s got %s with context cost %q, want %d",
+			g.Subscriber, g.describe(), g.Context, s.Cost)
 	}
 }
 
@@ -233,8 +233,8 @@ func (c *eventChecker) checkOrder() {
 		for _, d := range deliveries {
 			s := &c.run.Sent[d.event]
 			if s.Seq < last[s.Topic] {
-				c.ordered.addViolation("%s got event %s/%d of %s after %d",
-					k.subscriber, s.Publisher, s.Seq, s.Topic, last[s.Topic])
+				c.ordered.addViolation("%s got event %s after %d",
+					k.subscriber, s, last[s.Topic])
 			}
 			last[s.Topic] = max(last[s.Topic], s.Seq)
 		}
@@ -355,4 +355,9 @@ func (c *eventChecker) lossCause(s Publication, sub Subscriber) string {
 		}
 	}
 	return backlog
+}
+
+// describe names the event and the time of its arrival. The name of a publisher begins with its node.
+func (g EventDelivery) describe() string {
+	return fmt.Sprintf("event %s/%d (at %.1f s)", g.Publisher, g.Seq, secondsAt(g.Time))
 }

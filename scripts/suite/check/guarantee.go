@@ -42,6 +42,7 @@ const (
 	EventsUnchanged    ID = "events-unchanged"
 	EventsOneLink      ID = "events-one-link"
 	EventsLinkCost     ID = "events-link-cost"
+	EventsObeyChanges  ID = "events-obey-changes"
 	EventsAfterFaults  ID = "events-after-faults"
 	EventsDuringFaults ID = "events-during-faults"
 	EventsWithinNode   ID = "events-within-node"
@@ -180,6 +181,8 @@ var Guarantees = []Guarantee{
 		"An event crosses at most one link"},
 	{EventsLinkCost, Delivery, "--workload events",
 		"An event crosses a link only if its cost allows that"},
+	{EventsObeyChanges, Delivery, "--workload events",
+		"Events obey each acknowledged change of a link, cost, subscriber or topic, on every node that has applied it"},
 	{EventsAfterFaults, Delivery, "--workload events",
 		"No event is lost once the faults are over"},
 	{EventsDuringFaults, Delivery, "--workload events",

@@ -76,8 +76,8 @@ func (c *identityChecker) proxy(o history.Op) {
 		return
 	}
 	if c.stablePart(before.Out.Text) != c.stablePart(o.Out.Text) {
-		c.addViolation("proxy of %s was %q at %s and is %q at %s",
-			o.Key, before.Out.Text, before.Node, o.Out.Text, o.Node)
+		c.addViolation("proxy of %s was %q in %s and is %q in %s",
+			o.Key, before.Out.Text, describe(before), o.Out.Text, describe(o))
 	}
 }
 

@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"floe/scripts/suite/history"
@@ -29,6 +30,11 @@ type Message struct {
 	Sink   string `json:"sink,omitempty"`
 }
 
+// describe names an arrived message in a violation.
+func (m Message) describe() string {
+	return fmt.Sprintf("message %d (sent on %s at %.1f s)", m.Number, m.Node, secondsAt(m.SentAt))
+}
+
 // MessageRun is the input of Messages.
 type MessageRun struct {
 	Messages []Message
@@ -44,6 +50,7 @@ type MessageRun struct {
 func Messages(run MessageRun) (Verdict, Verdict) {
 	atomic := newVerdict(RMROneTable)
 	current := newVerdict(RMRNewestTable)
+	first := map[uint64]Message{}
 	sent, sides := map[uint64]bool{}, map[uint64]map[string]int{}
 	for _, m := range run.Messages {
 		if m.Sent {
@@ -51,6 +58,7 @@ func Messages(run MessageRun) (Verdict, Verdict) {
 			continue
 		}
 		if sides[m.Number] == nil {
+			first[m.Number] = m
 			sides[m.Number] = map[string]int{}
 		}
 		sides[m.Number][m.Side+" "+m.Sink]++
@@ -58,9 +66,9 @@ func Messages(run MessageRun) (Verdict, Verdict) {
 	arrivals := 0
 	for _, number := range sortedKeys(sides) {
 		if !sent[number] {
-			atomic.addViolation("message %d arrived but was never sent", number)
+			atomic.addViolation("%s arrived but was never sent", first[number].describe())
 		}
-		arrivals += checkCopies(atomic, number, sides[number])
+		arrivals += checkCopies(atomic, first[number], sides[number])
 	}
 	atomic.summarize(arrivals, "%d messages, %d arrivals", len(sent), arrivals)
 	checkForwarded(current, run)
@@ -70,15 +78,15 @@ func Messages(run MessageRun) (Verdict, Verdict) {
 	return *atomic, *current
 }
 
-func checkCopies(v *Verdict, number uint64, copies map[string]int) int {
+func checkCopies(v *Verdict, m Message, copies map[string]int) int {
 	side, all := "", 0
 	for _, place := range sortedKeys(copies) {
 		all += copies[place]
 		if copies[place] > 1 {
-			v.addViolation("message %d arrived %d times at receiver %s", number, copies[place], place)
+			v.addViolation("%s arrived %d times at receiver %s", m.describe(), copies[place], place)
 		}
 		if side != "" && place[:1] != side {
-			v.addViolation("message %d was routed by two tables: it reached receivers of both set %s and set %s", number, side, place[:1])
+			v.addViolation("%s was routed by two tables: it reached receivers of both set %s and set %s", m.describe(), side, place[:1])
 		}
 		side = place[:1]
 	}
@@ -117,8 +125,8 @@ func checkForwarded(v *Verdict, run MessageRun) {
 		checked++
 		if !all.allows(i, place, m.Time) {
 			c := all.known[i]
-			v.addViolation("message %d for %s, sent through %s at index %d, arrived at %s; version %d routes it to %s",
-				m.Number, key, m.Node, index, place, c.version, c.to)
+			v.addViolation("%s for %s, relayed at index %d, arrived at %s; version %d routes it to %s",
+				m.describe(), key, index, place, c.version, c.to)
 		}
 	}
 	v.summarize(checked, "%d messages relayed after %d changes of routes or MEIDs", checked, count)

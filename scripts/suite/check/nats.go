@@ -98,13 +98,16 @@ func (c *natsChecker) deliver(r NATSRecord) {
 	m := c.sent[eventID{r.Publisher, r.Seq}]
 	switch {
 	case m == nil || m.Subject != r.Subject:
-		c.once.addViolation("%s got %q on %s, where it was not published", r.Subscriber, r.Payload(), r.Subject)
+		c.once.addViolation("on %s at %.1f s, %s got %q on %s, where it was not published", r.Node, secondsAt(r.Start),
+			r.Subscriber, r.Payload(), r.Subject)
 		return
 	case slices.Contains(m.reached, r.Node):
-		c.once.addViolation("%s got %q on %s again", r.Subscriber, r.Payload(), r.Subject)
+		c.once.addViolation("on %s at %.1f s, %s got %q on %s again", r.Node, secondsAt(r.Start),
+			r.Subscriber, r.Payload(), r.Subject)
 		return
 	case m.grouped() && len(m.reached) > 0:
-		c.group.addViolation("%q on %s reached the members on %s and %s", r.Payload(), r.Subject, m.reached[0], r.Node)
+		c.group.addViolation("on %s at %.1f s, %q on %s reached the members on %s and %s", r.Node, secondsAt(r.Start),
+			r.Payload(), r.Subject, m.reached[0], r.Node)
 	}
 	m.reached = append(m.reached, r.Node)
 	if m.grouped() { // the messages of a member that leaves reach the others late
@@ -112,7 +115,8 @@ func (c *natsChecker) deliver(r NATSRecord) {
 	}
 	k := stream{r.Subscriber, r.Publisher}
 	if r.Seq < c.last[k] {
-		c.ordered.addViolation("%s got %q on %s after message %d", r.Subscriber, r.Payload(), r.Subject, c.last[k])
+		c.ordered.addViolation("on %s at %.1f s, %s got %q on %s after message %d", r.Node, secondsAt(r.Start),
+			r.Subscriber, r.Payload(), r.Subject, c.last[k])
 	}
 	c.last[k] = max(c.last[k], r.Seq)
 }
@@ -125,7 +129,8 @@ func (c *natsChecker) checkReplies() {
 		}
 		replies++
 		if r.Reply != r.Payload() {
-			c.replies.addViolation("the request %q got the reply to %q", r.Payload(), r.Reply)
+			c.replies.addViolation("on %s at %.1f s, the request %q got the reply to %q", r.Node, secondsAt(r.Start),
+				r.Payload(), r.Reply)
 		}
 	}
 	c.replies.summarize(replies, "%d replies", replies)

@@ -27,15 +27,15 @@ func Terms(ops []history.Op, faults []Fault, replaced bool) Verdict {
 		led := o.Out.Owner != ""
 		if before, known := leaders[o.Out.Term]; led && known && before.Out.Owner != o.Out.Owner {
 			v.addViolation("term %d: %s reports leader %s, but %s reported leader %s",
-				o.Out.Term, o.Node, o.Out.Owner, before.Node, before.Out.Owner)
+				o.Out.Term, describe(o), o.Out.Owner, describe(before), before.Out.Owner)
 		} else if led && known && o.Node == o.Out.Owner && exitedBetween(o.Node, before.Start, o.Start, faults) {
-			v.addViolation("term %d: %s restarted and still leads the same term", o.Out.Term, o.Node)
+			v.addViolation("term %d: %s restarted and still leads the same term in %s", o.Out.Term, o.Node, describe(o))
 		} else if led {
 			leaders[o.Out.Term] = o
 		}
 		before, known := newest[o.Node]
 		if known && before.End < o.Start && o.Out.Term < before.Out.Term && !replaced {
-			v.addViolation("the term of %s decreased from %d to %d", o.Node, before.Out.Term, o.Out.Term)
+			v.addViolation("the term of %s decreased from %d to %d in %s", o.Node, before.Out.Term, o.Out.Term, describe(o))
 		}
 		if !known || o.Out.Term > before.Out.Term {
 			newest[o.Node] = o
@@ -73,7 +73,7 @@ func Digest(ops []history.Op) Verdict {
 		}
 		if before.Out.Text != o.Out.Text {
 			v.addViolation("index %d: %s has %s, %s has %s",
-				o.Out.Index, before.Node, before.Out.Text, o.Node, o.Out.Text)
+				o.Out.Index, describe(before), before.Out.Text, describe(o), o.Out.Text)
 		}
 	}
 	if compared == 0 {

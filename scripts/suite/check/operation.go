@@ -44,6 +44,9 @@ var operationNames = map[string]string{
 	"orphans":  "step of an orphans fault",
 	"mixed":    "step of a mixed fault",
 
+	"subscribe":   "subscribe to topic",
+	"unsubscribe": "unsubscribe from topic",
+
 	SetRecordOp:   "change record",
 	ListRecordsOp: "list records",
 	WatchOp:       "watch changes",

@@ -35,7 +35,8 @@ func Register(ops []history.Op, limit time.Duration, dir string) Verdict {
 			if i > 0 {
 				name = fmt.Sprintf("%s, from operation %d", key, i*(windowSize-windowOverlap)+1)
 			}
-			v.addViolation("%s: %s%s", name, porcupineFailures[result], writeVisualization(dir, name, info))
+			v.addViolation("%s: %s at %s%s", name, porcupineFailures[result],
+				describeOutcome(firstUnexplained(w.ops, info)), writeVisualization(dir, name, info))
 		}
 	}
 	v.summarize(checked, "%d changes and reads of %d topics, links, MEIDs and tables", checked, len(keys))
@@ -69,7 +70,7 @@ func porcupineOps(ops []history.Op) []porcupine.Operation {
 	out := make([]porcupine.Operation, 0, len(ops))
 	for i, o := range ops {
 		out = append(out, porcupine.Operation{ClientId: i % 20, Call: o.Start, Return: o.End,
-			Input: input{o.Func, *toRegisterValue(o.In)}, Output: output{o.Outcome, *toRegisterValue(o.Out)}})
+			Input: input{o.Func, *toRegisterValue(o.In), &ops[i]}, Output: output{o.Outcome, *toRegisterValue(o.Out)}})
 	}
 	return out
 }
@@ -92,6 +93,7 @@ type registerValue struct {
 type input struct {
 	Func  string
 	Value registerValue
+	op    *history.Op // for the visualization
 }
 
 type output struct {
@@ -191,13 +193,10 @@ func (w window) model() porcupine.Model {
 }
 
 var register = porcupine.Model{
-	Init: func() any { return state{} },
-	Step: func(s, in, out any) (bool, any) { return step(s.(state), in.(input), out.(output)) },
-	DescribeOperation: func(in, out any) string {
-		i, o := in.(input), out.(output)
-		return fmt.Sprintf("%s %+v -> %s %+v", i.Func, i.Value, o.Outcome, o.Value)
-	},
-	DescribeState: func(s any) string { return fmt.Sprintf("%+v", s) },
+	Init:              func() any { return state{} },
+	Step:              func(s, in, out any) (bool, any) { return step(s.(state), in.(input), out.(output)) },
+	DescribeOperation: func(in, _ any) string { return describeOutcome(*in.(input).op) },
+	DescribeState:     func(s any) string { return describeState(s.(state)) },
 }
 
 // step is the sequential specification of a register. An operation with an unknown outcome is always legal: it takes

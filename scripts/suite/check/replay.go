@@ -46,7 +46,7 @@ func Replay(ops []history.Op, faults []Fault, log *replay.Log) Replayed {
 	r.verdict.summarize(r.entries, "%d entries and %d acknowledged changes, %s; %d compared between nodes",
 		r.entries, r.changes, coverage, log.Compared)
 	if r.base > 0 {
-		r.verdict.Checked += fmt.Sprintf("; skipped because the log was compacted: %d entries, %d acknowledged changes",
+		r.verdict.noteSkipped("skipped because the log was compacted: %d entries, %d acknowledged changes",
 			r.base, r.skipped)
 	}
 	old, unknown := 0, 0
@@ -60,7 +60,7 @@ func Replay(ops []history.Op, faults []Fault, log *replay.Log) Replayed {
 	r.stale.summarize(r.reads-old-unknown, "%d reads on %d connections, %d compared with the log",
 		r.reads, r.sessions, r.reads-old-unknown)
 	if old > 0 {
-		r.stale.Checked += fmt.Sprintf("; skipped because the log was compacted up to index %d: %d reads", r.base, old)
+		r.stale.noteSkipped("skipped because the log was compacted up to index %d: %d reads", r.base, old)
 	}
 	if unknown > 0 {
 		r.stale.addViolation("%d reads report an index that is not in the log", unknown)
@@ -247,13 +247,13 @@ func (r *replayer) checkFinalReads(ops []history.Op) {
 			continue
 		}
 		if !maps.Equal(o.Out.Topics, m.Topics) {
-			r.verdict.addViolation("topics at %s differ from the log: %s", o.Node, describeDiff(o.Out.Topics, m.Topics))
+			r.verdict.addViolation("the topics of %s differ from the log: %s", describe(o), describeDiff(o.Out.Topics, m.Topics))
 		}
 		if !maps.Equal(o.Out.Links, m.Links) {
-			r.verdict.addViolation("links at %s differ from the log: %s", o.Node, describeDiff(o.Out.Links, m.Links))
+			r.verdict.addViolation("the links of %s differ from the log: %s", describe(o), describeDiff(o.Out.Links, m.Links))
 		}
 		if o.Out.Text != r.routes() {
-			r.verdict.addViolation("routes or MEIDs at %s differ from the log", o.Node)
+			r.verdict.addViolation("the routes or MEIDs of %s differ from the log", describe(o))
 		}
 	}
 }

@@ -89,7 +89,7 @@ func (c *setChecker) checkFinalRead(o history.Op) {
 		cost, exists := o.Out.Links[key]
 		c.checkRecord(o.Node, "link "+key, r, exists)
 		if exists && r.mustExist() && !r.rewritten && cost != r.cost {
-			c.addViolation("%s: link %s has cost %d, want the acknowledged cost %d", o.Node, key, cost, r.cost)
+			c.addViolation("%s: link %s has cost %d, want the acknowledged cost %d; see %s", o.Node, key, cost, r.cost, r.describeOps())
 		}
 	}
 	c.checkUnexpected(o)
@@ -99,11 +99,11 @@ func (c *setChecker) checkRecord(node, name string, r record, exists bool) {
 	switch {
 	case r.rewritten:
 	case exists && r.created == notApplied:
-		c.addViolation("%s: %s exists, but its creation failed", node, name)
+		c.addViolation("%s: %s exists, but its creation failed; see %s", node, name, r.describeOps())
 	case exists && r.mustBeAbsent():
-		c.addViolation("%s: %s exists, but its removal was acknowledged", node, name)
+		c.addViolation("%s: %s exists, but its removal was acknowledged; see %s", node, name, r.describeOps())
 	case !exists && r.mustExist():
-		c.addViolation("%s: %s is missing, but its creation was acknowledged", node, name)
+		c.addViolation("%s: %s is missing, but its creation was acknowledged; see %s", node, name, r.describeOps())
 		if !c.lost[name] {
 			c.lost[name] = true
 			c.Lost++
@@ -117,12 +117,12 @@ func (c *setChecker) checkRecord(node, name string, r record, exists bool) {
 func (c *setChecker) checkUnexpected(o history.Op) {
 	for _, name := range sortedKeys(o.Out.Topics) {
 		if c.topics[name] == nil && !isRecord(name) {
-			c.addViolation("%s: topic %s exists, but no client created it", o.Node, name)
+			c.addViolation("%s: topic %s exists, but no client created it", describe(o), name)
 		}
 	}
 	for _, key := range sortedKeys(o.Out.Links) {
 		if c.links[key] == nil && !isBulk(key) && !isRecord(key) {
-			c.addViolation("%s: link %s exists, but no client created it", o.Node, key)
+			c.addViolation("%s: link %s exists, but no client created it", describe(o), key)
 		}
 	}
 }

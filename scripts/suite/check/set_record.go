@@ -26,6 +26,16 @@ type record struct {
 	// rewritten is true if the record was created or changed more than once. Only the register checker then applies.
 	rewritten bool
 	cost      int32 // links only
+	// ops holds the requests to create and remove the record.
+	ops []history.Op
+}
+
+func (r *record) describeOps() string {
+	var texts []string
+	for _, o := range r.ops {
+		texts = append(texts, describeOutcome(o))
+	}
+	return strings.Join(texts, "; ")
 }
 
 // records builds the record of each topic and link, by key.
@@ -58,12 +68,14 @@ func recordFor(all map[string]*record, key string) *record {
 }
 
 func (r *record) addCreate(o history.Op) {
+	r.ops = append(r.ops, o)
 	r.rewritten = r.rewritten || r.requested
 	r.requested, r.cost = true, o.In.Cost
 	r.created = max(r.created, effect(o))
 }
 
 func (r *record) addRemove(o history.Op) {
+	r.ops = append(r.ops, o)
 	r.rewritten = r.rewritten || r.removed == applied
 	r.removed = max(r.removed, effect(o))
 }
@@ -93,6 +105,11 @@ func (r record) withTopics(topics map[string]*record, key string) record {
 		if t := topics[name]; t != nil {
 			r.rewritten = r.rewritten || t.rewritten
 			r.removed = max(r.removed, t.removed)
+			for _, o := range t.ops {
+				if o.Func == "destroy" && !t.rewritten {
+					r.ops = append(slices.Clip(r.ops), o)
+				}
+			}
 		}
 	}
 	return r

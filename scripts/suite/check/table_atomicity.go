@@ -98,7 +98,7 @@ func (c *tableChecker) checkContents() {
 	var versions []uint64
 	for _, o := range c.writes {
 		if other, twice := tableAt[o.Out.Version]; twice {
-			c.addViolation("version %d was assigned to tables %d and %d", o.Out.Version, other, tableOf(o))
+			c.addViolation("version %d was assigned to tables %d and %d; see %s", o.Out.Version, other, tableOf(o), describe(o))
 		}
 		tableAt[o.Out.Version], known[tableOf(o)] = tableOf(o), o.Out.Version
 		versions = append(versions, o.Out.Version)

@@ -15,6 +15,8 @@ type Verdict struct {
 	Result    Result `json:"verdict"`
 	// Checked summarizes the data that the check examined, or says why it did not run.
 	Checked string `json:"checked"`
+	// Skipped is the part of Checked that says what the check had to leave out.
+	Skipped string `json:"-"`
 	// Under lists the observed faults under which a guarantee about faults was kept.
 	Under []string `json:"under,omitempty"`
 	// Timing is set if the check measures a time.
@@ -88,6 +90,12 @@ func (v *Verdict) summarize(cases int, format string, args ...any) {
 	if cases > 0 && v.Result != Broken {
 		v.Result = Kept
 	}
+}
+
+// noteSkipped adds what the check had to leave out. Call it after summarize.
+func (v *Verdict) noteSkipped(format string, args ...any) {
+	v.Skipped = fmt.Sprintf(format, args...)
+	v.Checked += "; " + v.Skipped
 }
 
 // setTiming records the times that the check measured, if there are any.

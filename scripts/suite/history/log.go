@@ -79,6 +79,9 @@ func (l *Log) Invoke(process, node, function, key string, v *Value) *Pending {
 	return &Pending{log: l, event: e}
 }
 
+// ID returns the number of the operation.
+func (p *Pending) ID() uint64 { return p.event.Op }
+
 // OK records that the operation succeeded with result v.
 func (p *Pending) OK(v *Value) { p.end(OK, v, "") }
 

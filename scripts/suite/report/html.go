@@ -28,7 +28,7 @@ var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	},
 }).Parse(pageText))
 
-// HTML renders report.html. The page is self-contained, except for links to the visualizations of failing histories.
+// HTML renders report.html. The page is self-contained, except for links to the logs and to the pictures of failing histories.
 func (p *Page) HTML() (string, error) {
 	charts := p.Timeline.SVG(Desktop, p.Faults, p.Machine.Periods) + p.Timeline.SVG(Phone, p.Faults, p.Machine.Periods)
 	var b strings.Builder

@@ -55,6 +55,8 @@ type Page struct {
 	Timeline      Timeline             `json:"timeline"`
 	// Pictures lists the file names of the visualizations of non-linearizable histories.
 	Pictures []string `json:"pictures,omitempty"`
+	// Logs lists the file names of the nodes' logs.
+	Logs []string `json:"-"`
 
 	// HasChanges is false if Operations, Acknowledged and Lost count events, or nothing.
 	HasChanges   bool          `json:"has_changes"`

@@ -92,6 +92,9 @@ func (t *terminal) result(r check.Result, label, text string) {
 
 func (t *terminal) verdict(v check.Verdict) {
 	t.result(v.Result, string(v.Result), v.Guarantee)
+	if v.Skipped != "" {
+		t.line("%16s%s", "", v.Skipped)
+	}
 	if v.Under != nil {
 		t.line("%16stested only with: %s", "", strings.Join(v.Under, ", "))
 	}

@@ -124,7 +124,12 @@ var lossSyntax = regexp.MustCompile(`^(?:no|at most (\d+|\d{1,3}(?:,\d{3})+)) ev
 
 // parseLoss reads a limit on the lost events.
 func parseLoss(words []string, e *Expectation) (err error) {
-	m := lossSyntax.FindStringSubmatch(strings.ToLower(strings.Join(words, " ")))
+	text := strings.ToLower(strings.Join(words, " "))
+	if strings.Contains(text, "message") {
+		return errors.New(`only lost events are counted; for RMR messages, use "expect messages for TIME"`)
+	}
+
+	m := lossSyntax.FindStringSubmatch(text)
 	if m == nil {
 		return errors.New("a limit on lost events takes a whole number, and covers all nodes and the whole run")
 	}

@@ -112,6 +112,7 @@ func TestBadLineIsReportedWithNumberAndCause(t *testing.T) {
 		"1s leave n1\n1s leave n2\n1s leave n3":              "line 3: leave n3 cannot run: it is the last voter",
 		"1s remove n1\n2s kill n1\n3s join n1":               `line 3: remove n1 cannot end: "kill n1" of line 2`,
 		"1s partition n1,n2 n2":                              "line 1: partition takes the nodes of one side",
+		"1s expect no messages lost":                         "line 1: only lost events are counted",
 		"1s expect at most -1 events lost":                   "line 1: a limit on lost events takes a whole number",
 		"1s expect no events lost for 2s":                    "line 1: a limit on lost events",
 		"1s expect ready until 2s":                           `line 1: the line must end in "within TIME" or`,
