@@ -38,7 +38,7 @@ type Handover struct {
 	Reason string `json:"reason,omitempty"`
 	// Failed is true if events remain because the last attempt failed, and not because they were in flight or arrived later.
 	Failed bool `json:"failed,omitempty"`
-	// NoSpool is true if the node's spool is off, so that the remaining events end with its process.
+	// NoSpool is true if the node's spool is off, so that the remaining events end with its process, except for stored durable ones.
 	NoSpool bool `json:"no_spool,omitempty"`
 	// Unknown is true if the node may hold durable events: the cluster has a durable policy, and no report of the node.
 	Unknown bool `json:"unknown,omitempty"`
@@ -64,6 +64,9 @@ func (h Handover) Warnings() (warnings []string) {
 	events, fate := Plural(h.Remaining, "queued event"), "they stay in its directory, and are handed over while it runs, or delivered if it joins again"
 	if h.NoSpool {
 		fate = "its spool is off, so they are lost with its process"
+		if h.Durable > 0 {
+			fate += ", except for the durable events that it stored earlier"
+		}
 	}
 	switch h.State {
 	case HandoverFinished:

@@ -88,14 +88,18 @@ func (s *Store) loadParts(stored []spool.Part, logs map[uint64]*spool.Log) (part
 }
 
 // Adopt puts a saved backlog before the cursor's events, and closes the saved cursor. The next commit replaces the one
-// with the other in the manifest.
+// with the other in the manifest. A durable backlog makes the cursor durable, even if the spool is off.
 func (c *Cursor) Adopt(saved *Cursor) {
 	s := c.log.store
 	s.adopting.Lock()
 	defer s.adopting.Unlock()
+
 	from := saved.lock()
-	head, parts := saved.head, saved.parts
-	saved.head, saved.headSize = nil, spool.Pos{}
+	durable := saved.durable
+	head := saved.head
+	parts := saved.parts
+	saved.head = nil
+	saved.headSize = spool.Pos{}
 	saved.setParts(nil)
 	saved.reordered++
 	ids := saved.detach()
@@ -104,8 +108,13 @@ func (c *Cursor) Adopt(saved *Cursor) {
 	c.Return(head)
 	l := c.lock()
 	defer l.mu.Unlock()
+	if durable && !c.durable {
+		c.setDurable(true)
+	}
 	c.prepend(parts...)
-	c.replaces, c.adopted = append(c.replaces, ids...), c.adopted+1
+
+	c.replaces = append(c.replaces, ids...)
+	c.adopted++
 	c.setBehind(l.survivesCrash)
 	c.setEntry(true)
 	c.limit = c.passed

@@ -25,7 +25,8 @@ const (
 // confirmStranding warns if a node that is down holds events, and asks on a terminal whether to remove it anyway.
 func confirmStranding(ctx context.Context, s *command.Session, node string) error {
 	h, err := s.Client.Handover(ctx, node)
-	if err != nil || h.State != api.HandoverSilent || h.Remaining == 0 || h.NoSpool {
+	onlyInMemory := h.NoSpool && h.Durable == 0
+	if err != nil || h.State != api.HandoverSilent || h.Remaining == 0 || onlyInMemory {
 		return nil // the removal reports its own errors
 	}
 	s.Warn("warning", fmt.Errorf("node %s does not respond, so its removal strands %s (%d durable)",

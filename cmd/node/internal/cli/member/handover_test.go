@@ -17,6 +17,7 @@ func TestFollowHandoverShowsProgressAndAlwaysEnds(t *testing.T) {
 		"node n3 handed 9 queued events to n1":               {State: api.HandoverFinished, Moved: 9, To: []string{"n1"}},
 		"could not hand over 5 queued events (x); they stay": {State: api.HandoverFinished, Remaining: 5, Reason: "x"},
 		"so they are lost with its process":                  {State: api.HandoverFinished, Remaining: 5, NoSpool: true},
+		"except for the durable events that it stored":       {State: api.HandoverFinished, Remaining: 5, Durable: 2, NoSpool: true},
 		"warning: 5 events of node n3 may be lost":           {State: api.HandoverFinished, Unconfirmed: 5},
 		"still has 5 queued events to hand over":             {State: api.HandoverIdle, Remaining: 5},
 		"does not respond; it last reported 5 queued events": {},

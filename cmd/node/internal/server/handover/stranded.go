@@ -120,7 +120,7 @@ func (s *Service) remedyForEmptied(note emptiedNote) string {
 
 // noteEmptied records what a node held before it returned without its data. s.mu must be held.
 func (s *Service) noteEmptied(old *record) {
-	if old.Remaining == 0 || old.NoSpool {
+	if !outlastsProcess(old.Handover) {
 		return
 	}
 	note := emptiedNote{node: old.Node, queued: old.Remaining, durable: old.Durable}
@@ -158,7 +158,7 @@ func (s *Service) HeldBy(ctx context.Context, down []string) []string {
 	for i, node := range down {
 		lookups.Go(func() {
 			replies, _ := lookupMethod.Gather(ctx, s.config.Cluster, running, node)
-			if r := s.latest(node, replies); r != nil && r.Remaining > 0 && !r.NoSpool {
+			if r := s.latest(node, replies); r != nil && outlastsProcess(r.Handover) {
 				texts[i] = fmt.Sprintf("node %s last reported %s (%d durable); start it on its data to deliver them, "+
 					"because a removal while it is down strands them", node, api.Plural(r.Remaining, "queued event"), r.Durable)
 			}
@@ -166,4 +166,12 @@ func (s *Service) HeldBy(ctx context.Context, down []string) []string {
 	}
 	lookups.Wait()
 	return slices.DeleteFunc(texts, func(text string) bool { return text == "" })
+}
+
+// outlastsProcess reports whether a node has events that stay in its directory when it stops.
+func outlastsProcess(h api.Handover) bool {
+	if h.NoSpool {
+		return h.Durable > 0
+	}
+	return h.Remaining > 0
 }

@@ -1,0 +1,60 @@
+package delivery
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"floe/fsm"
+)
+
+func (d *durableRun) startWithoutSpool() {
+	d.disk = d.disk.Crash(nil)
+	d.syncedRun = startOn(d.t, d.g, BudgetConfig{SpoolDir: "spool"}, d.disk)
+}
+
+func TestStoredEventsStayDurableWhileTheSpoolIsOff(t *testing.T) {
+	for _, stopsCleanly := range []bool{false, true} {
+		withDurableTopic(t, func(t *testing.T, run *durableRun) {
+			run.acknowledged("a", 0, 10)
+			run.startWithoutSpool()
+			if err := run.Topic("a").PublishAndConfirm(t.Context(), numberedEvent(10, 10)); !errors.Is(err, ErrNotAccepted) {
+				t.Errorf("a publish without a spool: %v", err)
+			}
+
+			run.take("a/s", 3)
+			eventually(t, "events are in flight", func() bool { return len(run.subscriber().Take(nil, 4, 1<<20)) > 0 })
+			time.Sleep(2 * time.Second)
+			if stopsCleanly {
+				run.Suspend()
+				run.Save(t.Context())
+			}
+
+			run.cutPower()
+			run.expect("a/s", 3, 10)
+		})
+	}
+}
+
+func TestOrdinaryEventsFollowAStoredDurableBacklogWhileTheSpoolIsOff(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.acknowledged("a", 0, 3)
+		run.g.Commit(fsm.DropPolicy{Pattern: "a"})
+		run.startWithoutSpool()
+
+		owner := run.subscriber().identify()
+		parcel := Parcel{
+			Cluster: owner.Cluster, Topic: owner.Topic, Events: []*Event{numberedEvent(3, 10)},
+			Shares: []Share{{Serial: owner.Serial, Label: owner.Label, To: 1}},
+		}
+		if _, err := run.Adopt(t.Context(), []Parcel{parcel}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * policyCheck)
+		run.expect("a/s", 0, 4)
+
+		time.Sleep(2 * policyCheck)
+		run.acknowledged("a", 4, 5)
+		run.expect("a/s", 4, 5)
+	})
+}
