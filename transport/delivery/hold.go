@@ -10,10 +10,10 @@ import (
 )
 
 // Hold is like [Hub.Pause] for the receivers with these serials, whether they are open or not. It replaces the previous
-// set. The caller must not change the map afterwards.
+// set. The caller must not change the map afterwards. A queue group keeps no order, so it is not held.
 func (h *Hub) Hold(serials map[uint64]bool) { h.replaceHolds(&h.held, serials) }
 
-// Withhold is [Hub.Hold] with a separate set, for receivers that have lost their permission.
+// Withhold is [Hub.Hold] with a separate set, for receivers that have lost their permission. It holds queue groups too.
 func (h *Hub) Withhold(serials map[uint64]bool) { h.replaceHolds(&h.withheld, serials) }
 
 func (h *Hub) replaceHolds(set *atomic.Pointer[map[uint64]bool], serials map[uint64]bool) {
@@ -29,9 +29,12 @@ func (h *Hub) replaceHolds(set *atomic.Pointer[map[uint64]bool], serials map[uin
 }
 
 // holds reports whether a receiver is paused or held, or belongs to the original of a restored copy.
-func (h *Hub) holds(serial uint64) bool {
-	return h.paused.Load() > 0 || inSet(h.held.Load(), serial) || h.withholds(serial) || h.inCopy.Load()
+func (h *Hub) holds(r *Receiver) bool {
+	awaitsOlder := r.keepsOrder() && inSet(h.held.Load(), r.serial)
+	return h.paused.Load() > 0 || awaitsOlder || h.withholds(r.serial) || h.inCopy.Load()
 }
+
+func (r *Receiver) keepsOrder() bool { return r.group == "" }
 
 func (h *Hub) withholds(serial uint64) bool { return inSet(h.withheld.Load(), serial) }
 
@@ -50,7 +53,8 @@ func (h *Hub) followCopy(v *fsm.View) {
 	}
 }
 
-// Progress returns the counts of all backlogs by serial, including saved ones that are not resumed.
+// Progress returns the counts of all backlogs by serial, including saved ones that are not resumed. It leaves out
+// open queue groups, because no other node has to wait for their events.
 func (h *Hub) Progress() map[uint64]Counts {
 	all := map[uint64]Counts{}
 	h.mu.Lock() // a backlog that is being resumed is in neither place
@@ -58,7 +62,11 @@ func (h *Hub) Progress() map[uint64]Counts {
 		all[s.Serial] = Counts{Offered: uint64(s.events()), Queued: uint64(s.events())}
 	}
 	h.mu.Unlock()
+
 	for _, r := range h.receivers() {
+		if !r.keepsOrder() {
+			continue
+		}
 		r.mu.Lock()
 		counts := r.queue.Counts()
 		r.mu.Unlock()

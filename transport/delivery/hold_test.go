@@ -22,3 +22,27 @@ func TestWithheldSubscriptionGetsItsEventsOnlyAfterItIsReleased(t *testing.T) {
 		run.expect(t, "s", want)
 	})
 }
+
+func TestQueueGroupIsPausedButDoesNotWaitForOlderEvents(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		group := run.useGroup()
+		run.g.subscribe("a", "s")
+		run.acknowledged("a", 0, 3)
+		subscriber := run.subscriber()
+		run.Hold(map[uint64]bool{group.serial: true, subscriber.serial: true})
+
+		if c := run.Progress(); len(c) != 1 || c[subscriber.serial].Queued != 3 {
+			t.Errorf("the progress is %+v, want only that of the subscriber", c)
+		}
+		if got := subscriber.Take(nil, 3, 1<<20); len(got) > 0 {
+			t.Errorf("the held subscriber took %d events", len(got))
+		}
+
+		resume := run.Pause()
+		if got := group.Take(nil, 3, 1<<20); len(got) > 0 {
+			t.Errorf("the paused group took %d events", len(got))
+		}
+		resume()
+		run.expect("a/g", 0, 3)
+	})
+}

@@ -192,7 +192,7 @@ func (r *Receiver) situation() situation {
 	s := situation{
 		now: time.Now(), present: r.hub.config.Presence.Since(),
 		link: r.link, durable: r.Durable(), keep: time.Duration(r.keep.Load()), retry: r.Retry(),
-		held: r.hub.holds(r.serial), overrun: r.queue.overrun, inFlight: r.queue.inFlight,
+		held: r.hub.holds(r), overrun: r.queue.overrun, inFlight: r.queue.inFlight,
 	}
 	if !r.link {
 		s.leastDelay = time.Duration(r.hub.failing.Load()-unpacedFailing) * retryPace

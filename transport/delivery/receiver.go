@@ -96,7 +96,7 @@ func (r *Receiver) openQueue(l Limits, events *backlog.Log) {
 
 // sending reports whether the sender may take events. r.mu must be held.
 func (r *Receiver) sending() bool {
-	return r.failures.room(1, r.queue.inFlight) > 0 && r.resuming == nil && !r.retiring && !r.hub.holds(r.serial)
+	return r.failures.room(1, r.queue.inFlight) > 0 && r.resuming == nil && !r.retiring && !r.hub.holds(r)
 }
 
 // inEpisode is the value of Receiver.episode from the first overflow until the queue is empty. At other times that
