@@ -201,7 +201,7 @@ func (l *Launch) readPredecessor(ctx context.Context, dir string) (*predecessor,
 	}
 	if spools := server.SpoolsWithBacklogs(dir); len(spools) > 0 {
 		return nil, fmt.Errorf("the state in %s cannot move to %s with the events that are queued in %s: run floe with its "+
-			"former configuration until it has delivered them, or rename that spool to go on without them",
+			"former configuration until it has delivered them and floe failed list shows none, or rename that spool to go on without them",
 			dir, l.Config.DataDir, strings.Join(spools, " and "))
 	}
 	return &p, nil

@@ -15,10 +15,10 @@ import (
 // spoolsFile lists, one to a line, the spool directories that --spool-dir has given a node outside its data directory.
 const spoolsFile = "spool-dirs"
 
-// formerSpools are the spool directories that a node has used before, and that may still hold backlogs.
+// formerSpools are the spool directories that a node has used before, and that may still hold backlogs or failed events.
 type formerSpools []string
 
-// findFormerSpools records the current spool directory of a node, and returns the others that hold backlogs.
+// findFormerSpools records the current spool directory of a node, and returns the others that hold events.
 func findFormerSpools(data, current string) (formerSpools, error) {
 	path, inData := filepath.Join(data, spoolsFile), filepath.Join(data, datadir.Spool)
 	known, err := recordedSpools(data)
@@ -30,7 +30,7 @@ func findFormerSpools(data, current string) (formerSpools, error) {
 		err = appendLine(path, absolute)
 	}
 	return slices.DeleteFunc(append(known, inData), func(dir string) bool {
-		return !holdsBacklogs(dir) || sameDir(dir, current)
+		return !holdsEvents(dir) || sameDir(dir, current)
 	}), err
 }
 
@@ -49,11 +49,11 @@ func sameDir(a, b string) bool {
 	return os.SameFile(first, second)
 }
 
-// SpoolsWithBacklogs returns the spool directories in which a stopped node has left queued events.
+// SpoolsWithBacklogs returns the spool directories in which a stopped node has left queued or failed events.
 func SpoolsWithBacklogs(data string) []string {
 	inData := filepath.Join(data, datadir.Spool)
 	dirs, _ := findFormerSpools(data, inData) // the list of other directories is kept only as well as possible
-	if holdsBacklogs(inData) {
+	if holdsEvents(inData) {
 		dirs = append(dirs, inData)
 	}
 	return dirs
@@ -68,6 +68,18 @@ func appendLine(path, line string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
+func holdsEvents(spool string) bool { return holdsBacklogs(spool) || holdsFailedEvents(spool) }
+
+func failedDir(spool string) string { return filepath.Join(spool, "failed") }
+
+func holdsFailedEvents(spool string) bool {
+	files, _ := os.ReadDir(failedDir(spool)) // most spools have no such directory
+	return slices.ContainsFunc(files, func(file fs.DirEntry) bool {
+		info, err := file.Info()
+		return err == nil && info.Size() > 0 && filepath.Ext(file.Name()) == ".jsonl"
+	})
+}
+
 func holdsBacklogs(spool string) bool {
 	_, err := os.Stat(filepath.Join(spool, "manifest"))
 	return err == nil
@@ -78,6 +90,10 @@ func (dirs formerSpools) problems() (problems []string) {
 		if holdsBacklogs(dir) {
 			problems = append(problems, fmt.Sprintf("backlogs in %s are not delivered, because --spool-dir has changed; "+
 				"run the node with --spool-dir %q until they have drained, or delete them", dir, filepath.Dir(dir)))
+		}
+		if holdsFailedEvents(dir) {
+			problems = append(problems, fmt.Sprintf("failed events in %s are not listed, because --spool-dir has changed; "+
+				"deliver each file with floe pub --replay FILE --speed max, and then delete it", failedDir(dir)))
 		}
 	}
 	return problems

@@ -25,3 +25,27 @@ func TestBacklogsInAFormerSpoolDirectoryAreAProblemUntilTheyAreGone(t *testing.T
 		t.Errorf("problems: %q", p)
 	}
 }
+
+func TestOnlyFilesWithFailedEventsMakeADrainedFormerSpoolAProblem(t *testing.T) {
+	for _, test := range []struct {
+		file, content string
+		want          int
+	}{
+		{file: "a.jsonl", content: "{}\n", want: 1},
+		{file: "emptied.jsonl"},
+		{file: "a.jsonl.tmp", content: "{}\n"},
+	} {
+		data := t.TempDir()
+		failed := filepath.Join(data, "spool", "failed")
+		os.MkdirAll(failed, 0o700)
+		os.WriteFile(filepath.Join(failed, test.file), []byte(test.content), 0o600)
+
+		former, err := findFormerSpools(data, t.TempDir())
+		if got := former.problems(); err != nil || len(got) != test.want {
+			t.Errorf("%s: the problems are %q (%v), want %d", test.file, got, err, test.want)
+		}
+		if got := SpoolsWithBacklogs(data); len(got) != test.want {
+			t.Errorf("%s: the spools with events are %q, want %d", test.file, got, test.want)
+		}
+	}
+}
