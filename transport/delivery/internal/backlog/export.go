@@ -209,7 +209,7 @@ func (x *Export) entries(p place, until int64) (entries []Entry, err error) {
 	case len(s.cache) > 0:
 		entries = slices.Clone(s.cache[:min(int64(len(s.cache)), until-p.at)])
 	case p.reordered != p.cursor.reordered:
-		return nil, errChanged
+		return nil, ErrChanged
 	default:
 		event, extent := s.unread()
 		l.mu.Unlock()
@@ -238,8 +238,10 @@ func (x *Export) entries(p place, until int64) (entries []Entry, err error) {
 }
 
 var (
-	errChanged   = errors.New("the backlog changed during its hand-over")
-	errNotCopied = errors.New("the hand-over would remove events that it has not copied, so they stay on this node; this is a bug in floe")
+	// ErrChanged means that the exported events are no longer the first of their backlog.
+	ErrChanged = errors.New("the backlog changed during its hand-over")
+	// ErrNotCopied means that an export has passed events without copying them.
+	ErrNotCopied = errors.New("the hand-over would remove events that it has not copied, so they stay on this node; this is a bug in floe")
 )
 
 // checkCopied returns an error unless each event that a walker has passed is in its cursor's shares, or is corrupt. It
@@ -256,7 +258,7 @@ func checkCopied(walkers []*walker, runs []Run) error {
 	for _, w := range walkers {
 		passed := int64(w.head) + w.moved
 		if passed != copied[w.cursor]+w.corrupt {
-			return fmt.Errorf("%w (%d passed, %d copied, %d corrupt)", errNotCopied, passed, copied[w.cursor], w.corrupt)
+			return fmt.Errorf("%w (%d passed, %d copied, %d corrupt)", ErrNotCopied, passed, copied[w.cursor], w.corrupt)
 		}
 	}
 	return nil
@@ -307,11 +309,11 @@ func (x *Export) Remove() (map[*Cursor]int, error) {
 	return removed, nil
 }
 
-// checkUnchanged returns errChanged if the exported events are no longer the first of their cursors.
+// checkUnchanged returns ErrChanged if the exported events are no longer the first of their cursors.
 func (x *Export) checkUnchanged() (err error) {
 	x.each(func(w *walker) {
 		if w.cursor.reordered != w.reordered || len(w.cursor.head) < w.head {
-			err = errChanged
+			err = ErrChanged
 		}
 	})
 	return err

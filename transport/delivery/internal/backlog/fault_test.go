@@ -218,8 +218,8 @@ func TestFailedRemoveLeavesTheExportedEvents(t *testing.T) {
 		x.Add(t.Context(), g.cursors(), 5)
 		g.emit(taken[0], 1, 8, func(e Entry) { g.Retain(e.Event); r.Return([]Entry{e}) })
 		time.Sleep(2 * time.Second) // the returned event moves to disk, before the exported ones
-		if _, err := x.Remove(); err != errChanged {
-			t.Errorf("Remove = %v, want %v", err, errChanged)
+		if _, err := x.Remove(); err != ErrChanged {
+			t.Errorf("Remove = %v, want %v", err, ErrChanged)
 		}
 		r.expect(sequence(0, 10))
 	})

@@ -95,8 +95,8 @@ func TestExportRemovesNothingThatItHasNotCopied(t *testing.T) {
 			x := g.NewExport(1 << 20)
 			x.Add(t.Context(), g.cursors(), 5)
 			fault(x)
-			if _, err := x.Remove(); !errors.Is(err, errNotCopied) {
-				t.Errorf("%s: Remove = %v, want %v", name, err, errNotCopied)
+			if _, err := x.Remove(); !errors.Is(err, ErrNotCopied) {
+				t.Errorf("%s: Remove = %v, want %v", name, err, ErrNotCopied)
 			}
 			r.expect(sequence(0, 10))
 		})
@@ -116,8 +116,8 @@ func TestExportRemovesNothingAfterItsBacklogHasChanged(t *testing.T) {
 			x := g.NewExport(1 << 20)
 			x.Add(t.Context(), g.cursors(), 5)
 			change(g, r)
-			if _, err := x.Remove(); err != errChanged {
-				t.Errorf("Remove = %v, want %v", err, errChanged)
+			if _, err := x.Remove(); err != ErrChanged {
+				t.Errorf("Remove = %v, want %v", err, ErrChanged)
 			}
 		})
 	}
