@@ -36,7 +36,7 @@ func Register(ops []history.Op, limit time.Duration, dir string) Verdict {
 				name = fmt.Sprintf("%s, from operation %d", key, i*(windowSize-windowOverlap)+1)
 			}
 			v.addViolation("%s: %s at %s%s", name, porcupineFailures[result],
-				describeOutcome(firstUnexplained(w.ops, info)), writeVisualization(dir, name, info))
+				describeOutcome(firstUnexplained(w.ops, info)), writeVisualization(dir, name, w.model(), info))
 		}
 	}
 	v.summarize(checked, "%d changes and reads of %d topics, links, MEIDs and tables", checked, len(keys))
@@ -49,7 +49,7 @@ var porcupineFailures = map[porcupine.CheckResult]string{
 }
 
 // writeVisualization saves porcupine's HTML view of a history and returns a suffix for the violation text.
-func writeVisualization(dir, key string, info porcupine.LinearizationInfo) string {
+func writeVisualization(dir, key string, model porcupine.Model, info porcupine.LinearizationInfo) string {
 	if dir == "" {
 		return ""
 	}
@@ -60,7 +60,7 @@ func writeVisualization(dir, key string, info porcupine.LinearizationInfo) strin
 		return r
 	}, key)
 	path := filepath.Join(dir, "history-"+safe+".html")
-	if err := porcupine.VisualizePath(register, info, path); err != nil {
+	if err := porcupine.VisualizePath(model, info, path); err != nil {
 		return fmt.Sprintf(" (no visualization: %v)", err)
 	}
 	return " (see " + filepath.Base(path) + ")"

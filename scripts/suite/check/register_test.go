@@ -240,6 +240,17 @@ func TestRegisterChecksLongHistoriesInWindows(t *testing.T) {
 	}
 }
 
+func TestRegisterDrawsALaterWindowThatBeginsWithARead(t *testing.T) {
+	s := &builder{}
+	s.table("load", 1, 0, history.OK)
+	for range 250 {
+		s.table("routes", 1, 0, history.OK)
+	}
+	s.table("routes", 2, 0, history.OK)
+
+	wantBroken(t, check.Register(s.ops, 20*time.Second, t.TempDir()), true)
+}
+
 // A stale read is detected on either side of a window boundary, and a slow write may take effect in either window.
 func TestRegisterDetectsStaleReadsAtWindowBoundaries(t *testing.T) {
 	for at := 120; at < 260; at++ {
