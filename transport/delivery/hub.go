@@ -139,8 +139,6 @@ type Hub struct {
 
 	policies []fsm.Policy // those that the receivers follow
 
-	pruned time.Time // time of the last pruneTopics
-
 	resumed, suspended, stopped bool
 	adoptions                   int // see awaitAdoptions
 	adopted                     sync.Cond
@@ -237,6 +235,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	wg.Go(func() { h.budget.logSlow(ctx) })
 	wg.Go(func() { h.watchDiscards(ctx) })
 	wg.Go(func() { h.checkPolicies(ctx) })
+	wg.Go(func() { h.pruneAfterChanges(ctx) })
 	for ctx.Err() == nil {
 		changed := h.group.Changed()
 		h.sweep()
@@ -259,12 +258,7 @@ const sweepEvery = 20 * time.Millisecond
 func (h *Hub) sweep() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	v := h.view()
-	h.resumeSaved(v)
-	if now := time.Now(); now.Sub(h.pruned) > pruneEvery {
-		h.pruned = now
-		h.pruneTopics(v)
-	}
+	h.resumeSaved(h.view())
 }
 
 // view returns the current view, after closing the receivers that were removed or belong to another cluster. They
@@ -283,12 +277,31 @@ func (h *Hub) view() *fsm.View {
 
 const pruneEvery = 5 * time.Second
 
-// pruneTopics deletes the handles of destroyed topics.
+// pruneAfterChanges calls pruneTopics after each change, but at most once in pruneEvery, until ctx is done.
+func (h *Hub) pruneAfterChanges(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := h.group.Changed()
+		h.mu.Lock()
+		h.pruneTopics(h.view())
+		h.mu.Unlock()
+
+		wake.After(ctx, pruneEvery)
+		wake.On(ctx, changed)
+	}
+}
+
+// pruneTopics deletes the handles of destroyed topics, and the fan-outs for earlier graphs. Otherwise each quiet topic
+// would keep the graph of its last event in memory.
 func (h *Hub) pruneTopics(v *fsm.View) {
-	h.topics.Range(func(id, t any) bool {
-		if _, open := h.open[t.(*Topic)]; !open && v.Graph.ByID(id.(topics.ID)) == nil {
+	h.topics.Range(func(id, handle any) bool {
+		t := handle.(*Topic)
+		if f := t.fanout.Load(); f != nil && f.graph != v.Graph {
+			t.fanout.CompareAndSwap(f, nil)
+		}
+
+		if _, open := h.open[t]; !open && v.Graph.ByID(id.(topics.ID)) == nil {
 			h.topics.CompareAndDelete(id, t)
-			h.goneIncoming += t.(*Topic).published.Load() + t.(*Topic).arrived.Load()
+			h.goneIncoming += t.published.Load() + t.arrived.Load()
 		}
 		return true
 	})

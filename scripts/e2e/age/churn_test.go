@@ -45,6 +45,8 @@ func (s *site) churn(round int) {
 		s.churnRemoteLink()
 	case 4:
 		s.replaceApp()
+	case 5:
+		s.recomputeCosts()
 	}
 	if round%roundsPerMember == 0 {
 		s.replaceMember()

@@ -1,0 +1,34 @@
+package delivery
+
+import (
+	"runtime"
+	"testing"
+	"time"
+	"weak"
+
+	"floe/fsm"
+	"floe/scripts/floetest/virtual"
+	"floe/topics"
+)
+
+func TestQuietTopicKeepsItsBacklogButNoOldGraph(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := retryForeverGroup()
+		run := startRun(t, g, syncedConfig(t), "topic.x")
+		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.x"}, Proxy: []byte("one")}})
+		want := run.publish(0, 5)
+		old := weak.Make(g.View().Graph)
+
+		time.Sleep(time.Second)
+		g.Commit(fsm.CreateTopic{Name: "other"})
+		time.Sleep(pruneEvery)
+		runtime.GC()
+		if old.Value() != nil {
+			t.Error("the graph of the topic's last event is still in memory")
+		}
+
+		want = append(want, run.publish(5, 10)...)
+		run.opener.setFail("topic.x", nil)
+		run.expect(t, "topic.x", want)
+	})
+}
