@@ -11,7 +11,6 @@ import (
 
 	"floe/cluster/finding"
 	"floe/fsm"
-	"floe/topics"
 )
 
 // maxConfirms limits the concurrent calls of Config.Confirm.
@@ -152,42 +151,6 @@ func (h *Hub) partitionFindings() finding.List {
 	return finding.Of(finding.DeliveryStuck, fmt.Sprintf(
 		"this node can't reach %d of the %d addresses it delivered to in the last minute; "+
 			"it assumes that it is partitioned and removes no subscribers", failed, ok+failed))
-}
-
-func (h *Hub) downLinks() (problems finding.List) {
-	if h.failing.Load() == 0 {
-		return nil
-	}
-	graph := h.config.Group.View().Graph
-	for _, r := range h.receivers() {
-		if r.link {
-			problems = r.appendIfDown(problems, graph)
-		}
-	}
-	sortByText(problems)
-	return problems
-}
-
-// appendIfDown appends a description of the link's outage, if it is in one.
-func (r *Receiver) appendIfDown(problems finding.List, graph *topics.Graph) finding.List {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.failures.failing() {
-		return problems
-	}
-	text := fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
-		r.name, linkName(r.id), r.failures.down.UTC().Format(time.RFC3339), r.failures.last.failure.Err)
-	text += moveAdvice(r.name, graph.FindLink(r.name, r.id))
-	return append(problems, finding.Finding{Code: finding.DeliveryStuck, Topic: r.name, Text: text})
-}
-
-// linkName returns a link's target as link listings show it.
-func linkName(id topics.Identity) string {
-	name := topics.TopicName(id)
-	if id.Category == "" {
-		return name
-	}
-	return id.Category + "/" + name
 }
 
 // addressOrLabel returns the receiver's address, or its label if the address is not known yet.

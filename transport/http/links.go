@@ -39,7 +39,7 @@ func (s *linkService) list(v *fsm.View, q query) ([]api.Link, error) {
 		if t == nil {
 			return nil, noTopic(q.Get("topic"))
 		}
-		return s.withEncryption(v, topicLinks([]api.Link{}, v, t, newStatsLookup(s.figures))), nil
+		return s.withEncryption(v, topicLinks([]api.Link{}, v, t, newStatsLookup(s.figures), new(icelink.Addresses))), nil
 	}
 	return s.withEncryption(v, linkValues(v, newStatsLookup(s.figures))), nil
 }
@@ -95,7 +95,7 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 		return api.Link{From: req.From, To: plan.MessagesName(op.Remote.Messages), Cost: req.Cost, Remote: api.ToMessages}, nil
 	}
 	if icelink.Is(op.Remote) {
-		link := plan.LinkValue(s.replica.View(), op.From, topics.Link{Remote: op.Remote, Cost: op.Cost})
+		link := plan.LinkValue(s.replica.View(), op.From, topics.Link{Remote: op.Remote, Cost: op.Cost}, new(icelink.Addresses))
 		if req.At != "" { // a change of the cost alone must not wait for the server
 			link.Warning = s.iceLinkWarning(ctx, op.Remote)
 		}
@@ -309,16 +309,17 @@ func linkValues(v *fsm.View, figures statsLookup) []api.Link {
 	if count, _ := v.Graph.Totals(); !v.Partial() {
 		out = slices.Grow(out, count)
 	}
+	var addresses icelink.Addresses
 	for t := range v.Graph.All() {
-		out = topicLinks(out, v, t, figures)
+		out = topicLinks(out, v, t, figures, &addresses)
 	}
 	return out
 }
 
-func topicLinks(out []api.Link, v *fsm.View, t *topics.Topic, figures statsLookup) []api.Link {
+func topicLinks(out []api.Link, v *fsm.View, t *topics.Topic, figures statsLookup, addresses *icelink.Addresses) []api.Link {
 	out = slices.Grow(out, len(t.Links))
 	for _, l := range t.Links {
-		link := plan.LinkValue(v, t.Name, l)
+		link := plan.LinkValue(v, t.Name, l, addresses)
 		if l.Remote != nil {
 			link.Figures = figures.receiver(t, l.Serial)
 		}

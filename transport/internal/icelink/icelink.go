@@ -111,16 +111,6 @@ func format(p proto.Proxy) string {
 	return cmp.Or(strings.TrimLeft(options+location, " :"), "-t")
 }
 
-// Expressible reports whether a target's instance name, topic name and address recreate it. Topic::link also accepts
-// objects that are not named like a topic.
-func Expressible(r *topics.Remote) bool {
-	name, isTopic := strings.CutPrefix(r.Identity.Name, "topic.")
-	if !isTopic || name == "" || r.Identity.Category == "" {
-		return false
-	}
-	return parsesAgain(Address(r))
-}
-
 // Template returns an address with the placeholders HOST and PORT. It is encrypted if the target is, and uses WebSocket
 // if all of the target's endpoints do.
 func Template(r *topics.Remote) string {

@@ -28,8 +28,8 @@ func TestAddressKeepsOptionsEndpointsAndAdapters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := Address(target); got != c.shown || !Expressible(target) {
-			t.Errorf("%q is shown as %q, want %q; expressible: %v", c.given, got, c.shown, Expressible(target))
+		if got := Address(target); got != c.shown || !new(Addresses).Expressible(target) {
+			t.Errorf("%q is shown as %q, want %q; expressible: %v", c.given, got, c.shown, new(Addresses).Expressible(target))
 		}
 		if got := Template(target); got != c.protocol+" -h HOST -p PORT" {
 			t.Errorf("%q has the template %q", c.given, got)
@@ -50,7 +50,7 @@ func TestTargetRefusesMalformedAddresses(t *testing.T) {
 
 func TestObjectThatIsNotNamedLikeATopicIsNotExpressible(t *testing.T) {
 	for _, id := range []topics.Identity{{Name: "X", Category: "Old"}, Identity("", "X"), Identity("Old", "")} {
-		if target, err := Target(id, "tcp -p 1"); err != nil || Expressible(target) {
+		if target, err := Target(id, "tcp -p 1"); err != nil || new(Addresses).Expressible(target) {
 			t.Errorf("%v is expressible, or has the error %v", id, err)
 		}
 	}
@@ -66,8 +66,8 @@ func FuzzTarget(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if got := Proxy(target).Identity; topics.Identity(got) != id || !Expressible(target) {
-			t.Errorf("%q became %v at %q; expressible: %v", address, got, Address(target), Expressible(target))
+		if got := Proxy(target).Identity; topics.Identity(got) != id || !new(Addresses).Expressible(target) {
+			t.Errorf("%q became %v at %q; expressible: %v", address, got, Address(target), new(Addresses).Expressible(target))
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/http/draw"
 	"floe/transport/http/internal/plan"
+	"floe/transport/internal/icelink"
 )
 
 // maxGraphFile is the size in bytes at which an exported graph continues in another file. Each file must fit in one log
@@ -63,11 +64,12 @@ func withoutCount(block string) string { return block[:strings.LastIndexByte(blo
 func exportGraph(v *fsm.View) api.Export {
 	out := api.Export{Index: v.Index}
 	var graph api.Graph
+	var addresses icelink.Addresses
 	omitted := 0
 	for t := range v.Graph.All() {
 		graph.Topics = append(graph.Topics, api.Topic{Name: t.Name})
 		for _, l := range t.Links {
-			link := plan.LinkValue(v, t.Name, l)
+			link := plan.LinkValue(v, t.Name, l, &addresses)
 			if link.Remote == plan.RemoteIceStorm && link.Instance == "" {
 				omitted++
 				continue

@@ -105,10 +105,10 @@ const (
 func MessagesName(m *topics.Messages) string { return api.ToMessages + ":" + m.String() }
 
 // LinkValue returns a link of the topic from, as far as the replicated state describes it.
-func LinkValue(v *fsm.View, from string, l topics.Link) api.Link {
+func LinkValue(v *fsm.View, from string, l topics.Link, addresses *icelink.Addresses) api.Link {
 	to, remote := LinkName(v, l)
-	link := api.Link{From: from, To: to, Cost: l.Cost, Remote: remote, At: icelink.Address(l.Remote)}
-	if remote == RemoteIceStorm && icelink.Expressible(l.Remote) {
+	link := api.Link{From: from, To: to, Cost: l.Cost, Remote: remote, At: addresses.Of(l.Remote)}
+	if remote == RemoteIceStorm && addresses.Expressible(l.Remote) {
 		link.Instance = l.Remote.Identity.Category
 	}
 	return link

@@ -1,0 +1,80 @@
+package delivery
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"floe/cluster/finding"
+	"floe/topics"
+	"floe/transport/internal/icelink"
+)
+
+// site is the far end of links: another floe cluster, or the address of an Ice server.
+type site struct{ cluster, address string }
+
+// downLinks describes maxReported links to each site, and counts the rest. With one limit for all, a large outage could
+// hide another site's only link.
+func (h *Hub) downLinks() (problems finding.List) {
+	if h.failing.Load() == 0 {
+		return nil
+	}
+
+	graph := h.config.Group.View().Graph
+	var addresses icelink.Addresses
+	bySite := map[site][]*Receiver{}
+	for _, r := range h.receivers() {
+		if !r.link || !r.isDown() {
+			continue
+		}
+		var to site
+		if l := graph.FindLink(r.name, r.id); l != nil && l.Remote != nil {
+			to = site{l.Remote.Cluster, addresses.Of(l.Remote)}
+		}
+		bySite[to] = append(bySite[to], r)
+	}
+
+	for to, links := range bySite {
+		if len(links) > maxReported {
+			slices.SortFunc(links, func(a, b *Receiver) int { return cmp.Compare(a.serial, b.serial) })
+			name := cmp.Or(to.address, links[0].id.Category)
+			problems.Add(finding.DeliveryStuck, fmt.Sprintf("%d links to %q are down, of which %d are listed; floe links --json has each error",
+				len(links), name, maxReported))
+			links = links[:maxReported]
+		}
+		for _, r := range links {
+			problems = r.appendIfDown(problems, graph)
+		}
+	}
+	sortByText(problems)
+	return problems
+}
+
+func (r *Receiver) isDown() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failures.failing()
+}
+
+// appendIfDown appends a description of the link's outage, if it is in one.
+func (r *Receiver) appendIfDown(problems finding.List, graph *topics.Graph) finding.List {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.failures.failing() {
+		return problems
+	}
+	text := fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
+		r.name, linkName(r.id), r.failures.down.UTC().Format(time.RFC3339), r.failures.last.failure.Err)
+	text += moveAdvice(r.name, graph.FindLink(r.name, r.id))
+	return append(problems, finding.Finding{Code: finding.DeliveryStuck, Topic: r.name, Text: text})
+}
+
+// linkName returns a link's target as link listings show it.
+func linkName(id topics.Identity) string {
+	name := topics.TopicName(id)
+	if id.Category == "" {
+		return name
+	}
+	return id.Category + "/" + name
+}
