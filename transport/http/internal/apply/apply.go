@@ -14,7 +14,6 @@ import (
 	"floe/topics/access"
 	"floe/topics/subject"
 	"floe/transport/http/api"
-	"floe/transport/http/internal/linktarget"
 )
 
 // Attempts limits the attempts of an apply or an import whose plan is invalidated by concurrent changes.
@@ -93,24 +92,13 @@ func (e Engine) plan(ctx context.Context, d *desired, req api.ApplyFiles) (*appl
 	clusters := e.Clusters
 	if caller.MayContact {
 		p.recreated = p.recreatedTargets(ctx, clusters, d)
+		p.remote = p.targetFinder(ctx, clusters, d)
 	} else {
 		clusters = &assumedClusters{plan: p}
+		p.remote = p.targetFinder(ctx, clusters, &desired{}) // assumedClusters takes one call at a time
 	}
 	p.discover = func(name string, addresses []string) (fsm.Peer, error) {
 		return clusters.Discover(ctx, name, addresses)
-	}
-	found := map[[2]string]topics.Remote{}
-	p.remote = func(cluster, name string) (to topics.Remote, err error) {
-		to, known := found[[2]string{cluster, name}]
-		switch early, ok := clusters.(peerTopics); {
-		case known:
-		case ok && p.peers[cluster].ID != "":
-			to, err = early.TopicOf(ctx, p.peers[cluster], name)
-		default:
-			to, err = linktarget.Remote(ctx, clusters, p.permissions, cluster, name)
-		}
-		found[[2]string{cluster, name}] = to // an error ends the plan
-		return to, err
 	}
 	if err := p.compare(d, e.RouteOptions); err != nil {
 		return nil, err

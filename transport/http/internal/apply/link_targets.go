@@ -6,62 +6,117 @@ import (
 	"time"
 
 	"floe/topics"
+	"floe/transport/http/api"
 	"floe/transport/http/internal/linktarget"
 )
 
-const (
-	// targetsWithin limits how long another cluster can delay an apply that needs nothing from it.
-	targetsWithin = 2 * time.Second
-	// targetLookups is the number of concurrent lookups in one cluster.
-	targetLookups = 16
-)
+// maxSilence limits how long another cluster that does not answer can delay an apply that needs nothing from it.
+const maxSilence = 2 * time.Second
 
 // recreatedTargets looks up the targets of the existing links to other clusters that the files name. It returns those
 // that were created again, by the link's serial, and warns of the links whose targets it cannot find.
 func (p *applyPlan) recreatedTargets(ctx context.Context, clusters Clusters, d *desired) map[uint64]*topics.Remote {
-	limit := targetsWithin
 	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)/2)
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+
 	g := &graphPlan{applyPlan: p}
-	targets, errs := make([]topics.Remote, len(d.links)), make([]error, len(d.links))
-	slots := map[string]chan struct{}{}
-	var lookups sync.WaitGroup
-	for i, l := range d.links {
-		if l.req.Cluster == "" || l.req.At != "" || g.existing(l.req) == nil {
-			continue
+	var links []api.NewLink
+	names := map[string][]string{}
+	for _, l := range d.links {
+		if leadsToCluster(l.req) && g.existing(l.req) != nil {
+			links = append(links, l.req)
+			names[l.req.Cluster] = append(names[l.req.Cluster], l.req.To)
 		}
-		if slots[l.req.Cluster] == nil {
-			slots[l.req.Cluster] = make(chan struct{}, targetLookups)
-		}
-		slot := slots[l.req.Cluster]
-		lookups.Go(func() {
-			slot <- struct{}{}
-			defer func() { <-slot }()
-			errs[i] = ctx.Err()
-			if errs[i] == nil {
-				targets[i], errs[i] = linktarget.Remote(ctx, clusters, p.permissions, l.req.Cluster, l.req.To)
-			}
+	}
+
+	results := map[string]map[string]lookup{}
+	var mu sync.Mutex
+	var checks sync.WaitGroup
+	for cluster := range names {
+		checks.Go(func() {
+			found := p.checkTargets(ctx, clusters, cluster, names[cluster])
+			mu.Lock()
+			defer mu.Unlock()
+			results[cluster] = found
 		})
 	}
-	lookups.Wait()
+	checks.Wait()
 
-	recreated, warned := map[uint64]*topics.Remote{}, map[string]bool{}
-	for i, l := range d.links {
-		if errs[i] != nil && !warned[l.req.Cluster] {
-			warned[l.req.Cluster] = true
-			p.warn("not all targets of the links to cluster %q were confirmed, beginning with %q; see floe status", l.req.Cluster, l.req.To)
-		}
-		to := &targets[i]
-		if to.Cluster == "" {
+	recreated := map[uint64]*topics.Remote{}
+	warned := map[string]bool{}
+	for _, req := range links {
+		l, tried := results[req.Cluster][req.To]
+		if !tried || l.err != nil {
+			if !warned[req.Cluster] {
+				warned[req.Cluster] = true
+				p.warn("not all targets of the links to cluster %q were confirmed, beginning with %q; "+
+					"see floe status, or raise --timeout if the line is slow", req.Cluster, req.To)
+			}
 			continue
 		}
-		if old := g.existing(l.req); linktarget.CreatedAgain(old.Remote, to) {
-			to.Identity = old.Remote.Identity // the link may use another name of the cluster
-			recreated[old.Serial] = to
+		if old := g.existing(req); linktarget.CreatedAgain(old.Remote, &l.to) {
+			l.to.Identity = old.Remote.Identity // the link may use another name of the cluster
+			recreated[old.Serial] = new(l.to)
 		}
 	}
 	return recreated
+}
+
+func leadsToCluster(req api.NewLink) bool { return req.Cluster != "" && req.At == "" }
+
+// checkTargets looks up topics for as long as their cluster keeps answering.
+func (p *applyPlan) checkTargets(ctx context.Context, clusters Clusters, cluster string, names []string) map[string]lookup {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	silence := time.AfterFunc(maxSilence, cancel)
+	defer silence.Stop()
+
+	find := func(topic string) (topics.Remote, error) {
+		return linktarget.Remote(ctx, clusters, p.permissions, cluster, topic)
+	}
+	return lookUpAll(names, find, func(l lookup) bool {
+		if l.answered() {
+			silence.Reset(maxSilence)
+		}
+		return ctx.Err() == nil
+	})
+}
+
+// targetFinder returns the value for applyPlan.remote. Its first call for a cluster also looks up the targets of the new
+// links in ahead that lead there, up to the first failure.
+func (p *applyPlan) targetFinder(ctx context.Context, clusters Clusters, ahead *desired) func(cluster, topic string) (topics.Remote, error) {
+	found := map[string]map[string]lookup{}
+	return func(cluster, topic string) (topics.Remote, error) {
+		find := func(topic string) (topics.Remote, error) {
+			if early, ok := clusters.(peerTopics); ok && p.peers[cluster].ID != "" {
+				return early.TopicOf(ctx, p.peers[cluster], topic)
+			}
+			return linktarget.Remote(ctx, clusters, p.permissions, cluster, topic)
+		}
+		if found[cluster] == nil {
+			names := append([]string{topic}, p.newTargets(ahead, cluster)...)
+			found[cluster] = lookUpAll(names, find, func(l lookup) bool { return l.err == nil })
+		}
+
+		l, known := found[cluster][topic]
+		if !known {
+			l.to, l.err = find(topic)
+			found[cluster][topic] = l
+		}
+		return l.to, l.err
+	}
+}
+
+// newTargets returns the topics of a cluster to which the files add links, in their order.
+func (p *applyPlan) newTargets(d *desired, cluster string) (names []string) {
+	g := &graphPlan{applyPlan: p}
+	for _, l := range d.links {
+		if l.req.Cluster == cluster && leadsToCluster(l.req) && g.existing(l.req) == nil {
+			names = append(names, l.req.To)
+		}
+	}
+	return names
 }
