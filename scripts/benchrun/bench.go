@@ -42,6 +42,9 @@ func measure(ctx context.Context, plan []options, stdout, log io.Writer) (err er
 	if base.floePath, err = base.floeBinary(ctx); err != nil {
 		return err
 	}
+	if base.floePath, err = copyBinary(base.floePath, filepath.Join(temp, "measured")); err != nil {
+		return err
+	}
 	from, err := base.origin(ctx)
 	if err != nil {
 		return err
@@ -82,6 +85,11 @@ func (b *bench) prepare(ctx context.Context) error {
 		return err
 	}
 	if b.baseline != "" {
+		copied, err := copyBinary(b.baseline, filepath.Join(b.temp, "baseline"))
+		if err != nil {
+			return err
+		}
+		b.baseline = copied
 		b.sides[1], b.peer = floe(b.baseline), filepath.Base(b.baseline)
 		b.sides[1].name = "baseline"
 		b.eventSides[1] = b.sides[1]
@@ -131,6 +139,25 @@ func (b *bench) floeBinary(ctx context.Context) (string, error) {
 	}
 	path := filepath.Join(b.temp, "floe")
 	return path, b.runTool(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-o", path, "./cmd/node")
+}
+
+// copyBinary copies a program into dir, and returns the copy's path. How a file was written decides how much of it the
+// kernel maps, which changes the resident memory by up to 3 MB. So both sides run from copies that were made alike.
+func copyBinary(program, dir string) (string, error) {
+	path, err := exec.LookPath(program)
+	if err != nil {
+		return "", err
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return "", err
+	}
+	copied := filepath.Join(dir, filepath.Base(path))
+	return copied, os.WriteFile(copied, data, 0o777)
 }
 
 // runTool runs a build command. If the command fails, the error includes its output.

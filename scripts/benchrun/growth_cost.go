@@ -89,8 +89,13 @@ func (g *growthNode) awaitIdle() {
 }
 
 // allocated returns the MB that the process has allocated since it started.
-func (g *growthNode) allocated() (mb float64) {
-	_, rest, _ := bytes.Cut(g.call("GET /debug/pprof/heap?debug=1", nil), []byte("# TotalAlloc = "))
+func (g *growthNode) allocated() float64 { return g.heapFigure("debug=1", "TotalAlloc") }
+
+// liveHeap returns the MB that remain after a garbage collection.
+func (g *growthNode) liveHeap() float64 { return g.heapFigure("debug=1&gc=1", "HeapAlloc") }
+
+func (g *growthNode) heapFigure(query, name string) (mb float64) {
+	_, rest, _ := bytes.Cut(g.call("GET /debug/pprof/heap?"+query, nil), []byte("# "+name+" = "))
 	if g.err == nil {
 		_, g.err = fmt.Sscan(string(rest), &mb)
 	}

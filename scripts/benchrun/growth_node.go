@@ -32,6 +32,8 @@ type growthNode struct {
 	saved []byte
 	index uint64
 
+	far *growthNode // the cluster that its links lead to, or nil
+
 	hasSnapshot bool
 	// asksUndo makes requests ask for an undo file.
 	asksUndo bool
@@ -99,6 +101,9 @@ func (g *growthNode) snapshot() {
 }
 
 func (g *growthNode) close() error {
+	if g.far != nil {
+		defer g.far.close()
+	}
 	if g.sink != nil {
 		defer g.sink.Close()
 	}

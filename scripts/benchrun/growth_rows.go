@@ -92,7 +92,7 @@ func growthRows(o *options) (rows []row) {
 			}
 		}
 	}
-	return append(rows, growthFlowRow)
+	return append(rows, growthFlowRow, retainedRow(40), retainedRow(100))
 }
 
 type growthRow struct {

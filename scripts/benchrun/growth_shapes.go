@@ -21,7 +21,7 @@ func growthShapes() []*growthShape {
 		graphShape("hub", topics.MaxFanout, "link hub t.%d"),
 		graphShape("fan-in", topics.MaxTopics-2, "link t.%d hub"),
 		subscriberShape(), spreadShape(), routeShape(), meidShape(), grantShape(), linkPairShape(), readerShape(),
-		planShape(), undoShape(),
+		planShape(), undoShape(), iceLinkShape(), clusterLinkShape(),
 	}
 }
 
