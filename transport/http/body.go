@@ -79,7 +79,7 @@ func decodeBody(body []byte, shape httpguard.Shape, into any) error {
 	}
 	var fields map[string]nonNull
 	if err := json.Unmarshal(body, &fields); err != nil {
-		return explain(err, into)
+		return explainBodyError(err, into)
 	}
 	for name := range fields {
 		empty, _ := json.Marshal(map[string]any{fmt.Sprintf("%.100s", name): nil}) // cannot fail
@@ -87,7 +87,7 @@ func decodeBody(body []byte, shape httpguard.Shape, into any) error {
 			return err
 		}
 	}
-	return explain(json.Unmarshal(body, into), into)
+	return explainBodyError(json.Unmarshal(body, into), into)
 }
 
 // nonNull decodes any JSON value to true, and null to false.
@@ -126,7 +126,7 @@ func decodeOne(body []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return explain(err, into)
+		return explainBodyError(err, into)
 	}
 	if len(bytes.TrimLeft(body[d.InputOffset():], " \t\r\n")) > 0 {
 		return errors.New("more than one value")

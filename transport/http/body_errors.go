@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"floe/transport/http/internal/nearnames"
 )
 
 // textFields maps each binary field of a request to the field that takes plain text instead.
@@ -22,8 +24,8 @@ var jsonValues = map[string]string{
 	"bool": "a boolean", "number": "a number", "string": "a string", "array": "an array", "object": "an object",
 }
 
-// explain rewords an error of the JSON decoder, in terms of the request and not of Go. into is the decoder's target.
-func explain(err error, into any) error {
+// explainBodyError rewords an error of the JSON decoder, in terms of the request and not of Go. into is the decoder's target.
+func explainBodyError(err error, into any) error {
 	if err == nil {
 		return nil
 	}
@@ -47,7 +49,7 @@ func explain(err error, into any) error {
 	}
 	if quoted, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok { // the decoder has no type for this
 		name, _ := strconv.Unquote(quoted)
-		if near := nearNames(name, slices.Values(fieldNames(into))); near != "" && near != quoted {
+		if near := nearnames.Of(name, slices.Values(fieldNames(into))); near != "" && near != quoted {
 			return fmt.Errorf("unknown field %.100q; did you mean %s?", name, near)
 		}
 		return fmt.Errorf("unknown field %.100q; the body has %s", name, strings.Join(fieldNames(into), ", "))

@@ -15,6 +15,7 @@ import (
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/nearnames"
 )
 
 // param describes a query parameter.
@@ -148,7 +149,7 @@ func (e *endpoint) checkQuery(query string) error {
 
 func noParameter(name string, known []string) error {
 	text := fmt.Sprintf("this endpoint has no parameter %q", name)
-	if near := nearNames(name, slices.Values(known)); near != "" {
+	if near := nearnames.Of(name, slices.Values(known)); near != "" {
 		return errorf(api.BadRequest, "%s; did you mean %s?", text, near)
 	}
 	if len(known) == 0 {

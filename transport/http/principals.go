@@ -12,6 +12,7 @@ import (
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/certs"
+	"floe/transport/http/internal/nearnames"
 )
 
 // Principals tells which principals exist outside the replicated state. Its methods have their own short time limits.
@@ -126,7 +127,7 @@ func (c *census) warnings(g access.Grant) (all []string) {
 		_, why := c.resolve(g.Who)
 		if why == "" {
 			why = "no running node has seen a valid certificate with that name"
-			if near := nearNames(g.Who, slices.Values(c.all())); near != "" {
+			if near := nearnames.Of(g.Who, slices.Values(c.all())); near != "" {
 				why += "; did you mean " + near + "?"
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/http/internal/apply"
 	"floe/transport/http/internal/diff"
+	"floe/transport/http/internal/explain"
 	"floe/transport/internal/appaddr"
 	"floe/transport/internal/httpguard"
 	"floe/transport/routeload"
@@ -153,12 +154,12 @@ func (s *routeService) diff(ctx context.Context, r *http.Request) (api.RoutesDif
 }
 
 func (s *routeService) lookup(ctx context.Context, v *fsm.View, q query) (api.RouteFound, error) {
-	from := resolveSender(ctx, v, s.apps, q.Get("sender"))
-	return findSent(v, routeQuery(q, from.Sender), from), nil
+	messages := explain.Messages{Apps: s.apps}
+	return messages.Lookup(ctx, v, routeQuery(q), q.Get("sender")), nil
 }
 
-func routeQuery(q query, from routing.Sender) routing.Query {
-	req := routing.Query{MType: *q.number("mtype"), SubID: routing.AnySubID, MEID: q.Get("meid"), Sender: from}
+func routeQuery(q query) routing.Query {
+	req := routing.Query{MType: *q.number("mtype"), SubID: routing.AnySubID, MEID: q.Get("meid")}
 	if subid := q.number("subid"); subid != nil {
 		req.SubID = *subid
 	}

@@ -4,13 +4,12 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"strconv"
-	"strings"
 
 	"floe/fsm"
 	"floe/routing"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/transport/http/internal/nearnames"
 )
 
 // suggestNames adds "did you mean" suggestions to an error about an unknown topic, cluster or token.
@@ -52,20 +51,11 @@ func names[T any](all iter.Seq[T], name func(T) string) iter.Seq[string] {
 }
 
 func suggest(err error, word string, known iter.Seq[string]) error {
-	near := nearNames(word, known)
+	near := nearnames.Of(word, known)
 	if near == "" {
 		return err
 	}
 	annotated := *wireError(err)
 	annotated.Message += "; did you mean " + near + "?"
 	return &annotated
-}
-
-// nearNames returns up to three known names that resemble word, quoted and joined with "or".
-func nearNames(word string, known iter.Seq[string]) string {
-	near := routing.Near(word, known)
-	for i := range near {
-		near[i] = strconv.Quote(near[i])
-	}
-	return strings.Join(near[:min(len(near), 3)], " or ")
 }

@@ -2,19 +2,14 @@ package http
 
 import (
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 
 	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/explain"
 	"floe/transport/http/script"
 )
-
-// clockFormat is the format of arrival times in traces.
-const clockFormat = "15:04:05.000"
 
 // explainEvent converts the recorded outcome of an event to its API form, with a human-readable explanation.
 func (s *traceService) explainEvent(p *access.Permissions, topic *delivery.Topic,
@@ -26,7 +21,7 @@ func (s *traceService) explainEvent(p *access.Permissions, topic *delivery.Topic
 	}}
 	arrival := arrivalText(seen.Came, script.QuoteTopic(topic.Name()))
 	t.why("%s %s at node %s: operation %q, %s",
-		seen.At.Format(clockFormat), arrival, t.out.Node, seen.Operation, api.Plural(seen.Size, "byte"))
+		seen.At.Format(explain.ClockFormat), arrival, t.out.Node, seen.Operation, api.Plural(seen.Size, "byte"))
 	t.why("event cost %d%s", seen.Cost, costNote(seen.Cost, seen.CostText))
 	if seen.Plan == nil {
 		t.why("the topic was destroyed, so the event was not delivered")
@@ -114,7 +109,7 @@ func (t *eventTrace) offers(hop int, to, name string) {
 			indent = "  "
 		}
 		t.out.Receivers = append(t.out.Receivers, r)
-		t.why("%s%s: %s", indent, who, outcomeText(&r.Outcome))
+		t.why("%s%s: %s", indent, who, explain.OutcomeText(&r.Outcome))
 	}
 }
 
@@ -140,51 +135,4 @@ func offerOutcome(o *delivery.Offer) api.Outcome {
 		Outcome: o.Fate.String(), QueuedBefore: o.Before, MadeRoom: o.Room, Delivered: o.Delivered,
 		Dropped: dropsByReason(o.Dropped[:], o.Expired), State: o.State, LastError: o.LastError,
 	}
-}
-
-// outcomeText describes the outcome at one receiver. If the outcome is uncertain, the text says so.
-func outcomeText(o *api.Outcome) string {
-	text := ""
-	switch o.Outcome {
-	case "delivered":
-		text = "delivered"
-	case "dropped":
-		text = "dropped, " + reasonsText(o.Dropped)
-	case "delivered_or_dropped":
-		text = fmt.Sprintf("outcome unknown; of its batch, %d delivered and %s",
-			o.Delivered, droppedText(o.Dropped))
-	case "gone":
-		return "not delivered, it was removed"
-	case "sent":
-		text = "sent, not confirmed after 2s"
-	default:
-		text = "still queued after 2s"
-	}
-	if o.QueuedBefore > 0 {
-		text += fmt.Sprintf("; %d queued ahead of it", o.QueuedBefore)
-	}
-	if o.MadeRoom > 0 {
-		text += fmt.Sprintf("; %d older dropped to make space: queue_full", o.MadeRoom)
-	}
-	switch {
-	case o.LastError != "" && (o.State == "retrying" || o.State == "removing"):
-		text += fmt.Sprintf("; %s: %s", o.State, o.LastError)
-	case o.LastError != "":
-		text += "; " + o.LastError
-	}
-	return text
-}
-
-// reasonsText joins the possible reasons for a drop with "or".
-func reasonsText(dropped map[string]uint64) string {
-	return strings.Join(slices.Sorted(maps.Keys(dropped)), " or ")
-}
-
-// droppedText lists the number of drops for each reason.
-func droppedText(dropped map[string]uint64) string {
-	parts := make([]string, 0, len(dropped))
-	for _, reason := range slices.Sorted(maps.Keys(dropped)) {
-		parts = append(parts, fmt.Sprintf("%d dropped: %s", dropped[reason], reason))
-	}
-	return strings.Join(parts, ", ")
 }

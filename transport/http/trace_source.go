@@ -151,7 +151,7 @@ func (t *localTracer) beginMessages(spec traceSpec) (*localSource, error) {
 			return func(ctx context.Context) api.TraceLine {
 				seen := settle(ctx)
 				seen.Node = t.replica.node.ID()
-				seen.Why = t.explainer.explainMessage(t.replica.View(), &seen)
+				seen.Why = t.explainer.messages().Outcome(t.replica.View(), &seen)
 				return api.TraceLine{Message: &seen}
 			}, err
 		},

@@ -14,6 +14,7 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/explain"
 	"floe/transport/http/script"
 	"floe/transport/internal/eventcost"
 )
@@ -204,7 +205,7 @@ func sourcesBehind(g *topics.Graph, via string, to *topics.Topic) (names []strin
 // message explains the route of an event that a link converts to an RMR message. The message's MEID comes from the
 // event's context entry "meid", which is unknown here.
 func (t *topicTrace) message(to topics.Messages) {
-	found := find(t.view, routing.Query{MType: to.MType, SubID: to.SubID})
+	found := explain.Find(t.view, routing.Query{MType: to.MType, SubID: to.SubID})
 	if found.Reason == string(routing.UnknownMEID) {
 		t.why("  the message goes to the owner of the MEID in the context entry meid")
 		return

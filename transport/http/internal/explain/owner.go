@@ -1,4 +1,4 @@
-package http
+package explain
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 const ownerCheckTime = 500 * time.Millisecond
 
 // explainOwner reports if the owner of an MEID is known to be unreachable. It does not dial the owner.
-func (s *traceService) explainOwner(ctx context.Context, v *fsm.View, owner string) []string {
+func (s *Messages) explainOwner(ctx context.Context, v *fsm.View, owner string) []string {
 	if v.Distribution.IsDead(owner) || slices.Contains(v.Routes.Facts.Unreachable(), owner) {
 		return []string{fmt.Sprintf("the owner %s is unreachable: health probes failed", owner)}
 	}
@@ -28,14 +28,14 @@ func (s *traceService) explainOwner(ctx context.Context, v *fsm.View, owner stri
 
 // ownerProblems returns the status's problems about an owner of the RIC. Without --probe, only the leader checks it, and
 // other nodes learn the result only as a text of the status.
-func (s *traceService) ownerProblems(ctx context.Context, v *fsm.View, owner string) (why []string) {
-	if s.nodes == nil || v.Routes.Facts.Empty() {
+func (s *Messages) ownerProblems(ctx context.Context, v *fsm.View, owner string) (why []string) {
+	if s.Cluster == nil || v.Routes.Facts.Empty() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownerCheckTime)
 	defer cancel()
 	isSeparator := func(r rune) bool { return r == ' ' || r == ',' || r == ';' }
-	for _, f := range s.nodes.Status(ctx).Findings {
+	for _, f := range s.Cluster.Status(ctx).Findings {
 		if f.Code == string(finding.AppUnreachable) && slices.Contains(strings.FieldsFunc(f.Text, isSeparator), owner) {
 			why = append(why, "floe status names the owner: "+f.Text)
 		}
@@ -44,14 +44,14 @@ func (s *traceService) ownerProblems(ctx context.Context, v *fsm.View, owner str
 }
 
 // ownerDisconnection reports if the route manager cannot reach an owner that once requested a table.
-func (s *traceService) ownerDisconnection(ctx context.Context, v *fsm.View, owner string) []string {
+func (s *Messages) ownerDisconnection(ctx context.Context, v *fsm.View, owner string) []string {
 	app := sender.Resolve(v, nil, owner).Record
-	if s.apps == nil || app.Name == "" || app.Dialed {
+	if s.Apps == nil || app.Name == "" || app.Dialed {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownerCheckTime)
 	defer cancel()
-	for _, a := range s.apps.Apps(ctx) {
+	for _, a := range s.Apps.Apps(ctx) {
 		// The state is also "unreachable" if only the node that serves the application does not answer.
 		cause, dialFailed := strings.CutPrefix(a.Error, "unreachable: ")
 		if a.Name == app.Name && a.State == "unreachable" && dialFailed {

@@ -1,4 +1,4 @@
-package http
+package explain
 
 import (
 	"fmt"
@@ -9,9 +9,9 @@ import (
 	"floe/transport/http/api"
 )
 
-// explainMessage returns a human-readable explanation of a real message's outcome.
-func (s *traceService) explainMessage(v *fsm.View, m *api.MessageTrace) []string {
-	why := []string{fmt.Sprintf("%s %s at node %s: %s", m.Time.Local().Format(clockFormat),
+// Outcome returns a human-readable explanation of a real message's outcome.
+func (s *Messages) Outcome(v *fsm.View, m *api.MessageTrace) []string {
+	why := []string{fmt.Sprintf("%s %s at node %s: %s", m.Time.Local().Format(ClockFormat),
 		describeMessage(m), m.Node, api.Plural(m.Size, "byte"))}
 	add := func(format string, args ...any) { why = append(why, fmt.Sprintf(format, args...)) }
 	switch {
@@ -59,7 +59,7 @@ func describeMessage(m *api.MessageTrace) string {
 }
 
 // explainTopicCopy explains the outcome of a message copy that was routed to a topic.
-func (s *traceService) explainTopicCopy(v *fsm.View, topic string, c *api.MessageCopy) []string {
+func (s *Messages) explainTopicCopy(v *fsm.View, topic string, c *api.MessageCopy) []string {
 	switch {
 	case c.Dropped["no_topic"] > 0:
 		return []string{fmt.Sprintf("  -> topic %q: dropped, no such topic", topic)}
@@ -71,7 +71,7 @@ func (s *traceService) explainTopicCopy(v *fsm.View, topic string, c *api.Messag
 }
 
 // explainCopy explains the outcome of one copy of a message.
-func (s *traceService) explainCopy(v *fsm.View, m *api.MessageTrace, c *api.MessageCopy) (why []string) {
+func (s *Messages) explainCopy(v *fsm.View, m *api.MessageTrace, c *api.MessageCopy) (why []string) {
 	if len(c.Group) > 1 {
 		why = append(why, "one copy for "+strings.Join(c.Group, " or "))
 	}
@@ -89,7 +89,7 @@ func (s *traceService) explainCopy(v *fsm.View, m *api.MessageTrace, c *api.Mess
 	case isTopic:
 		return append(why, s.explainTopicCopy(v, topic, c)...)
 	case m.Came == "answer" && c.To != "":
-		return append(why, fmt.Sprintf("  -> %s (the requester): %s", c.To, outcomeText(&c.Outcome)))
+		return append(why, fmt.Sprintf("  -> %s (the requester): %s", c.To, OutcomeText(&c.Outcome)))
 	}
-	return append(why, fmt.Sprintf("  -> %s: %s", c.To, outcomeText(&c.Outcome)))
+	return append(why, fmt.Sprintf("  -> %s: %s", c.To, OutcomeText(&c.Outcome)))
 }
