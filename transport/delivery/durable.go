@@ -45,7 +45,7 @@ type durableLogs struct {
 func durableLogsOf(receivers []*Receiver) durableLogs {
 	d := durableLogs{maxTail: math.MaxInt}
 	for _, r := range receivers {
-		if r.Durable() {
+		if r.storesNewEvents() {
 			d = durableLogs{count: 1, maxTail: min(d.maxTail, r.maxTail), lasting: d.lasting || r.durableUntil == 0}
 		}
 	}

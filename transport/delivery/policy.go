@@ -34,6 +34,12 @@ func (r *Receiver) canBeDurable() bool {
 // return those that have none. Once a taken event is durable, the result stays true until the sender has reported on it.
 func (r *Receiver) Durable() bool { return r.durable.Load() }
 
+// storesNewEvents reports whether an event must be stored before the receiver gets it. If the policy has ended and the
+// spool is off, new events wait in memory behind the stored ones. The hub's lock must be held.
+func (r *Receiver) storesNewEvents() bool {
+	return r.Durable() && (r.durableUntil == 0 || r.hub.budget.config.SpoolBytes > 0)
+}
+
 // Retry returns how long an event that the receiver fails on is repeated, or 0 if its policy sets no time.
 func (r *Receiver) Retry() time.Duration { return time.Duration(r.retry.Load()) }
 
@@ -135,6 +141,21 @@ func (r *Receiver) endDurable() bool {
 	return true
 }
 
+// releaseUnstored lets the events in memory follow once the stored ones are delivered, if the spool is off. They would
+// otherwise wait for a sync if the policy has returned. It reports whether stored events remain. r.mu must be held.
+func (r *Receiver) releaseUnstored() (waiting bool) {
+	cursor := r.queue.cursor
+	if r.hub.budget.config.SpoolBytes > 0 || !cursor.Durable() {
+		return false
+	}
+	if !cursor.EndDurable(math.MaxInt64) {
+		return true
+	}
+
+	time.AfterFunc(0, r.wakeIfQueued)
+	return false
+}
+
 // dropFanouts makes publishers notice that a receiver has changed. h.mu must be held.
 func (h *Hub) dropFanouts() {
 	h.topics.Range(func(_, t any) bool {
@@ -154,6 +175,7 @@ func (h *Hub) checkPolicies(ctx context.Context) {
 		for _, r := range h.receivers() {
 			r.mu.Lock()
 			r.queue.expire()
+			again = r.releaseUnstored() || again
 			r.mu.Unlock()
 			h.mu.Lock()
 			ended = r.durableUntil != 0 && r.endDurable() || ended

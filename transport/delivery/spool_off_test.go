@@ -58,3 +58,40 @@ func TestOrdinaryEventsFollowAStoredDurableBacklogWhileTheSpoolIsOff(t *testing.
 		run.expect("a/s", 4, 5)
 	})
 }
+
+func TestAnEndedPolicyRefusesNothingWhileTheSpoolIsOff(t *testing.T) {
+	for _, crashes := range []bool{false, true} {
+		withDurableTopic(t, func(t *testing.T, run *durableRun) {
+			run.acknowledged("a", 0, 3)
+			run.g.Commit(fsm.DropPolicy{Pattern: "a"})
+			run.startWithoutSpool()
+			run.acknowledged("a", 3, 6)
+			time.Sleep(2 * policyCheck)
+
+			if crashes {
+				run.cutPower()
+				run.expect("a/s", 0, 3)
+				return
+			}
+
+			run.take("a/s", 3)
+			time.Sleep(2 * policyCheck)
+			run.expect("a/s", 3, 6)
+		})
+	}
+}
+
+func TestAPolicyThatReturnsWhileTheSpoolIsOffHoldsNoEventBack(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.acknowledged("a", 0, 3)
+		run.g.Commit(fsm.DropPolicy{Pattern: "a"})
+		run.startWithoutSpool()
+		run.acknowledged("a", 3, 6)
+		run.g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
+		run.sweep()
+
+		run.take("a/s", 3)
+		time.Sleep(2 * policyCheck)
+		run.expect("a/s", 3, 6)
+	})
+}

@@ -57,7 +57,8 @@ func (c *Cursor) EndDurable(until int64) bool {
 		return true
 	}
 	lent := slices.ContainsFunc(c.loans, func(o loan) bool { return o.At <= until })
-	if lent || len(c.parts) > 0 || min(c.live.main.oldest(), c.live.own.oldest()) <= until {
+	inLog := l.durables > 0 && min(c.live.main.oldest(), c.live.own.oldest()) <= until
+	if lent || len(c.parts) > 0 || inLog {
 		return false
 	}
 	c.setDurable(false)
@@ -79,9 +80,11 @@ func (c *Cursor) setDurable(on bool) {
 	if c.awaiting {
 		l.awaiting = slices.DeleteFunc(l.awaiting, func(other *Cursor) bool { return other == c })
 	}
-	if on {
+	switch {
+	case l.store.config.SpoolBytes == 0: // only closed parts are durable, so the log stays an ordinary one
+	case on:
 		l.durables++
-	} else {
+	default:
 		l.durables--
 	}
 	c.durability = durability{durable: on}

@@ -25,7 +25,7 @@ type Log struct {
 	alarmed     []*Cursor
 	nextAlarm   alarm // no cursor's alarm is earlier
 
-	durables int          // number of durable cursors
+	durables int          // number of durable cursors; 0 if the spool is off
 	refused  atomic.Int64 // size of the last event, if CheckShare refused it
 	awaiting []*Cursor    // the durable cursors that the next sync may wake
 
