@@ -153,3 +153,21 @@ func TestSaveIntoAFullSpoolKeepsTheNewestEvents(t *testing.T) {
 		}
 	})
 }
+
+func TestExportMovesABacklogOfOnlyReturnedEvents(t *testing.T) {
+	spooled(t, 10, 8, func(t *testing.T, g *rig, r *testReader) {
+		var taken []Entry
+		for len(taken) < 10 {
+			taken = r.Take(taken, 10, 1<<20)
+			virtual.Wait()
+		}
+		r.Return(taken)
+
+		x := g.NewExport(1 << 20)
+		runs, addErr := x.Add(t.Context(), g.cursors(), 100)
+		removed, err := x.Remove()
+		if err := errors.Join(addErr, err); err != nil || len(runs) != 1 || removed[r.Cursor] != 10 {
+			t.Errorf("got %d runs, removed %v, error %v; want 10 events in one run", len(runs), removed, err)
+		}
+	})
+}
