@@ -43,51 +43,6 @@ func drillAccess(d *drill) {
 	d.check("remove a token", unnoticed)
 }
 
-// startProduction starts the cluster of the production guide, which serves only NATS, and a flow to its dashboard.
-func (d *drill) startProduction(clientHosts ...string) {
-	d.t.Helper()
-	for _, anchor := range []string{"create-certificates", "configure-the-workstation", "start-the-nodes"} {
-		d.open("production.md#" + anchor).follow()
-	}
-	dashboard := natsClient{"plant.b.temp", d.withCertificate("dashboard")}
-	d.startNATS(natsClient{"plant.b.temp", d.withCertificate("admin")}, dashboard, clientHosts...)
-	d.check("start", newClients)
-}
-
-func drillProduction(d *drill) {
-	hosts := []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}
-	d.startProduction(hosts...)
-	d.open("production.md#check-the-cluster").follow()
-	d.run(`floe status --json | grep '"warnings": \[\]'`)
-	d.open("production.md#create-tokens").follow()
-	d.check("create tokens", unnoticed)
-	sensor := natsClient{"plant.a.temp", append(d.withToken("sensors.token"), d.trustCA())}
-	d.startNATS(sensor, natsClient{"plant.a.temp", d.withCertificate("dashboard")}, hosts...)
-	d.check("a sensor starts", newClients)
-
-	limit := d.open("production.md#limit-clients-to-their-topics")
-	for _, line := range limit.commands() {
-		limit.run(line)
-		d.check(line, unnoticed)
-	}
-	add := d.open("production.md#add-a-fourth-node")
-	for _, s := range []section{add, add.with("n4", "n5", "10.0.0.4", "10.0.0.5")} {
-		s.follow()
-		d.run(s.quote("floe cert revoke certs/n4.crt"))
-		d.open("production.md#back-up").follow()
-		d.run("floe backup inspect plant.backup")
-		d.check("add a node, let it leave, and back up", unnoticed)
-	}
-}
-
-func drillProductionFailover(d *drill) {
-	d.startProduction("10.0.0.2") // the clients learn the other nodes from this one
-	d.killNodes("n2")
-	d.check("the clients' node dies", crash)
-	d.open("production.md#start-the-nodes").run("--data n2")
-	d.check("the node returns", unnoticed)
-}
-
 // openSecurity opens a section of security.md. That page's nodes serve no clients, so it adds listeners for them.
 func (d *drill) openSecurity(anchor string) section {
 	return d.open("security.md#"+anchor).with("--listeners peer,http", "--listeners peer,http,ice,nats,rtg")

@@ -53,7 +53,8 @@ var drillPlans = []drillPlan{
 	{name: "production", run: drillProduction, covers: sectionList{
 		"production.md": {
 			"create-certificates", "configure-the-workstation", "start-the-nodes", "check-the-cluster",
-			"create-tokens", "limit-clients-to-their-topics", "add-a-fourth-node", "back-up",
+			"create-tokens", "limit-clients-to-their-topics", "connect-ice-and-rmr-programs",
+			"add-a-fourth-node", "back-up",
 		},
 	}},
 	{name: "security", run: drillSecurity, covers: sectionList{
