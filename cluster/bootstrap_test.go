@@ -132,6 +132,35 @@ func TestJoiningNodeWarnsOnlyOfALongWait(t *testing.T) {
 	})
 }
 
+func TestJoinerThatTheLeaderCannotReachNamesBind(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		n := c.Plan()
+		n.Advertise = "127.0.0.1:7400"
+		n.Start()
+
+		const want = "at 127.0.0.1:7400 (set by --bind"
+		waitProblem(c, n, want)
+		if err := n.Ready(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Ready = %v, want %q", err, want)
+		}
+	})
+}
+
+func TestMemberToldToJoinANodeWithoutClusterSaysSo(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 2)
+		n := c.Plan()
+		n.Config.Join = []string{c.Network.NewAddress()}
+		n.Start()
+
+		err := c.Leader().Join(t.Context(), n.Address, "")
+		if err == nil || !strings.Contains(err.Error(), n.Address+" to no cluster") || strings.Contains(err.Error(), "To move") {
+			t.Errorf("Join = %v, want a refusal that offers no move to the missing cluster", err)
+		}
+	})
+}
+
 func TestStalledBootstrapWarns(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, log := planBootstrap(t), &logText{}

@@ -107,15 +107,22 @@ func (n *Node) checkMayJoin(state lifecycle.State, address string, other discove
 	case state.IsMember() && alone && view.Replaceable(other.Backup):
 		return nil
 	}
+
+	self, _ := view.Member(n.ID())
+	reverse := fmt.Sprintf("To add that node to this cluster, run `floe join %s --addr ADDRESS` with that node's HTTP address",
+		cmp.Or(self.Address("peer"), "MEMBER"))
+	if other.Cluster == "" {
+		return refused(CodeOtherCluster, "node %s belongs to cluster %s, %s to no cluster; nothing was changed. %s",
+			n.ID(), cluster, address, reverse)
+	}
+
 	remedy := "run `floe leave` first, or"
 	if len(view.Servers) < 2 {
 		remedy = "save its graph with `floe graph`, if it is still needed, and"
 	}
-	self, _ := view.Member(n.ID())
-	return refused(CodeOtherCluster, "node %s belongs to cluster %s, %s to cluster %s; nothing was changed. "+
-		"To add that node to this cluster, run `floe join %s --addr ADDRESS` with that node's HTTP address. "+
+	return refused(CodeOtherCluster, "node %s belongs to cluster %s, %s to cluster %s; nothing was changed. %s. "+
 		"To move node %[1]s to that cluster instead, %[6]s stop it; its data is in %s: %s, and start with --join %[3]s",
-		n.ID(), cluster, address, other.Cluster, cmp.Or(self.Address("peer"), "MEMBER"), remedy, n.cfg.DataDir, advice.MoveAside)
+		n.ID(), cluster, address, other.Cluster, reverse, remedy, n.cfg.DataDir, advice.MoveAside)
 }
 
 // UseJoinToken replaces Config.JoinToken for later join requests.

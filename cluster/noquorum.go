@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"floe/cluster/internal/advice"
 	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/membership"
 	"floe/cluster/internal/rpc"
@@ -172,8 +173,7 @@ func (n *Node) reportNoLeader(hellos []discovery.Hello, raftUptime time.Duration
 		if h.Cluster == cluster && h.Leader != "" && h.Leader != n.ID() && h.Term >= n.Term() {
 			// A joiner may simply have to wait its turn, because the leader adds nodes one at a time.
 			if raftUptime >= DefaultTimeout || n.Identity().State != logstore.Joining {
-				n.problems.Set("leader", fmt.Sprintf(
-					"no leader here: other nodes report that %s leads, but node %s cannot follow it", h.Leader, n.ID()))
+				n.problems.Set("leader", n.describeUnheardLeader(h.Leader))
 			}
 			return
 		}
@@ -194,6 +194,15 @@ func (n *Node) reportNoLeader(hellos []discovery.Hello, raftUptime time.Duration
 	q.Reason = n.adviseAfterMove(&q)
 	n.problems.Set("leader", "no leader: "+q.detail()+
 		"; changes are refused until one is elected, but events and messages still flow")
+}
+
+// describeUnheardLeader explains that only other nodes hear from the leader.
+func (n *Node) describeUnheardLeader(leader string) string {
+	text := fmt.Sprintf("no leader here: other nodes report that %s leads, but node %s cannot follow it", leader, n.ID())
+	if n.health.ReplicaFault() != nil { // the address is not the cause
+		return text
+	}
+	return text + "; " + advice.CheckAddress(n.self.Address)
 }
 
 func (n *Node) describeJoin() string {

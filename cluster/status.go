@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"floe/cluster/finding"
+	"floe/cluster/internal/advice"
 	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/membership"
@@ -254,7 +255,7 @@ func (n *Node) checkStoring() error {
 	}
 	switch leader := n.LeaderID(); {
 	case !n.life.State().IsMember():
-		return fmt.Errorf("not a member yet; the leader must reach this node at %s", n.self.Address)
+		return errors.New("not a member yet; " + advice.CheckAddress(n.self.Address))
 	case leader == "":
 		if q := n.impairment(); q != nil {
 			return errors.New("no leader here: " + q.Reason)

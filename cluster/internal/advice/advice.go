@@ -20,3 +20,9 @@ func UndoRecovery(node string) string {
 		"and start it. Move the wrongly recovered node's directory aside, and start that node " + WithJoin +
 		". Start each remaining node without --join and --bootstrap-expect, and run floe join on it, with a join token if it needs one"
 }
+
+// CheckAddress is for a node that the leader does not contact. A node that was started without --bind can call the
+// nodes on other hosts, but they cannot call it.
+func CheckAddress(address string) string {
+	return "the leader must reach this node at " + address + " (set by --bind, or behind NAT by --advertise)"
+}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/cluster/internal/advice"
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/rpc"
 	"floe/cluster/wake"
@@ -49,7 +50,7 @@ func (m *Monitor) Impairment() (leader, reason string) {
 	if d == nil {
 		return "", ""
 	}
-	why := "cannot reach it"
+	why := "cannot reach it, or be reached: " + advice.CheckAddress(m.Address)
 	if err := m.ReplicaFault(); err != nil {
 		why = "cannot follow it: " + err.Error()
 	} else if m.Leaders.ID() != "" {

@@ -41,9 +41,13 @@ func TestDetourIsUsedOnlyIfTheFaultIsLocal(t *testing.T) {
 		rounds int // until the detour is used, or 0 for never
 		reason string
 	}{
-		"healthy":                  {func(*node) {}, "n1", 0, 0, ""},
-		"starting":                 {func(n *node) { n.stopped.Store(true); cutOff(n) }, "n1", 0, 0, ""},
-		"cut off":                  {cutOff, "n1", 0, 2, "cannot reach it"},
+		"healthy":  {func(*node) {}, "n1", 0, 0, ""},
+		"starting": {func(n *node) { n.stopped.Store(true); cutOff(n) }, "n1", 0, 0, ""},
+		"cut off":  {cutOff, "n1", 0, 2, "cannot reach it"},
+		"listens on loopback": {func(n *node) {
+			n.Address = "127.0.0.1:7400"
+			cutOff(n)
+		}, "n1", 0, 2, "at 127.0.0.1:7400 (set by --bind"},
 		"the peer names this node": {cutOff, "n2", 0, 0, ""},
 		"full":                     {(*node).fill, "n1", 0, 1, "cannot follow it: no space"},
 		"this disk hangs":          {hang, "n1", 1, 6, "hangs"},
