@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -47,19 +48,23 @@ func commandHint(commands []*command.Spec, parent, word string) string {
 const removingVerbs = "del destroy discard disconnect drain forget leave recover remove restore revert revoke scale-down unlink unsubscribe"
 
 // mayBeTypoOf reports whether a similar spelling is a reason to suggest the command name. If that command removes
-// something, word must have the same letters, because a question such as "remote" or "recent" is similar too.
+// something, word must have no other letters, because a question such as "remote" or "recent" is similar too.
 func mayBeTypoOf(word, name string) bool {
-	letters := func(s string) string { return string(slices.Sorted(slices.Values([]byte(strings.ToLower(s))))) }
-	return !hasWord(removingVerbs, name) || letters(word) == letters(name)
+	isForeign := func(letter rune) bool { return !strings.ContainsRune(name, letter) }
+	return !hasWord(removingVerbs, name) || !strings.ContainsFunc(strings.ToLower(word), isForeign)
 }
 
 // synonymHint is for a word that a command cannot take as an argument, as in "topics create".
 func synonymHint(path, word string) string {
 	var meant []string
 	for _, c := range Commands() {
-		if isMeantBy(c, path, word) {
-			meant = append(meant, c.Path())
+		if !isMeantBy(c, path, word) {
+			continue
 		}
+		if c.Path() == path { // as in "backup save FILE"
+			return fmt.Sprintf("; leave out %q", word)
+		}
+		meant = append(meant, c.Path())
 	}
 	return command.Suggestion(meant)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 )
 
 func TestSynonymsGetSuggestions(t *testing.T) {
@@ -74,13 +75,48 @@ func TestAliasesNameCommandsAndHideNone(t *testing.T) {
 	paths := map[string]bool{}
 	for _, c := range Commands() {
 		paths[c.Path()] = true
-		if got := strings.Join(expandAlias(strings.Fields(c.Path())), " "); got != c.Path() {
+		if got := strings.Join(expandLeadingAlias(strings.Fields(c.Path())), " "); got != c.Path() {
 			t.Errorf("floe %s runs floe %s", c.Path(), got)
 		}
 	}
 	for _, a := range aliases {
 		if !paths[a.path] {
 			t.Errorf("there is no command %q", a.path)
+		}
+	}
+}
+
+func TestRemovingCommandWithALetterMissingIsSuggested(t *testing.T) {
+	for word, want := range map[string]string{"leav": "leave", "unlnk": "unlink", "destry": "destroy", "Remov": "remove"} {
+		if hint := commandHint(Commands(), "", word); !strings.Contains(hint, "did you mean "+want) {
+			t.Errorf("floe %s%s, want %s", word, hint, want)
+		}
+	}
+}
+
+func TestNeedlessVerbIsNamed(t *testing.T) {
+	code, _, errs := clitest.RunCancelled(t, nil, "backup", "save", "f")
+	if code != 2 || !strings.Contains(errs, `; leave out "save"`) {
+		t.Errorf("exit code %d, stderr %q", code, errs)
+	}
+}
+
+func TestAliasesAreFoundAmongFlags(t *testing.T) {
+	root := newRoot(command.Process{})
+	for line, want := range map[string]string{
+		"--addr h topics list":   "topics --addr h",
+		"--addr=h nodes":         "members --addr=h",
+		"topics --json list":     "topics --json",
+		"meid show --json g1":    "meid owner g1 --json",
+		"meid show --addr h":     "meid list --addr h",
+		"--addr list topics":     "--addr list topics",
+		"topics --wide list":     "topics --wide list",
+		"topics -- list":         "topics -- list",
+		"--id leader start":      "--id leader start",
+		"--addr h destroy nodes": "--addr h destroy nodes",
+	} {
+		if got := strings.Join(expandAlias(root, strings.Fields(line)), " "); got != want {
+			t.Errorf("floe %s runs floe %s, want %s", line, got, want)
 		}
 	}
 }
