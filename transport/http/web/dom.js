@@ -63,6 +63,18 @@ export function short(name, most) {
   return all.slice(0, Math.ceil(half)).join('') + '…' + all.slice(all.length - Math.floor(half)).join('');
 }
 
+// shortLabels maps each name to its short form. Names that would look the same get twice as many characters.
+export function shortLabels(names, most) {
+  const labels = new Map(names.map((name) => [name, short(name, most)]));
+  const uses = new Map();
+  for (const label of labels.values()) uses.set(label, (uses.get(label) ?? 0) + 1);
+
+  for (const [name, label] of labels) {
+    if (uses.get(label) > 1) labels.set(name, short(name, 2 * most));
+  }
+  return labels;
+}
+
 // called is a name as an element that wraps where it has to.
 export const called = (name) => el('span', { class: name === '' ? 'name dim' : 'name' }, plain(name));
 

@@ -1,6 +1,6 @@
 // The picture of the topic graph.
 
-import { amount, byID, el, fill, plain, rate, short, svg, table, called, write } from './dom.js';
+import { amount, byID, el, fill, plain, rate, short, shortLabels, svg, table, called, write } from './dom.js';
 import { layout } from './layout.js';
 import { linkKey } from './rates.js';
 import { Busiest, neighbourhood, neighbours } from './subgraph.js';
@@ -267,8 +267,9 @@ function cut(model, some, focus) {
 // place lays out a part for a frame, and adds the zoom at which it fits. Links lead to the right, unless downwards
 // fits much better.
 function place({ nodes, links }, frame) {
+  const texts = shortLabels(nodes.map((n) => n.name), phone() ? 13 : 22);
   for (const n of nodes) {
-    n.text = short(n.name, phone() ? 13 : 22);
+    n.text = texts.get(n.name);
     n.w = Math.max(n.more ? 84 : 62, Math.ceil(measure(n.text)) + 26);
     n.h = 40;
   }

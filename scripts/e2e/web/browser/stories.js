@@ -155,6 +155,12 @@ async function names(visit, facts) {
     await holds(page, '#detail', 'Links from 1');
     await good(page, 'topic ' + JSON.stringify(name));
   }
+  const alike = ['site3.line12.temperature', 'site3.line13.temperature'];
+  const labels = await page.evaluate(async (all) => {
+    const dom = await import('/web/dom.js');
+    return [...dom.shortLabels(all, 22).values()];
+  }, [...alike, 'site4.line12.temperature']);
+  assert.deepEqual(labels, [...alike, 'site4.line1…emperature']);
   assert.equal(await page.locator('script').count(), 1);
   assert.equal(await page.locator('main img, main b').count(), 0);
   assert.match(await page.title(), / · Topics · floe n1$/);
