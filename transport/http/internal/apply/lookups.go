@@ -11,8 +11,8 @@ import (
 const (
 	// firstLookups and maxLookups bound the concurrent lookups in one cluster, at the start and at most.
 	firstLookups, maxLookups = 4, 128
-	// lookupJitter is how much a lookup's time may vary without a queue on the line.
-	lookupJitter = 20 * time.Millisecond
+	// lookupJitter is how much a lookup's time may vary, as on a radio link or a busy host, before that counts as a queue.
+	lookupJitter = 250 * time.Millisecond
 )
 
 // lookup is the result of looking up a topic of another cluster.

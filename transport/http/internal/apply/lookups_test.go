@@ -21,6 +21,7 @@ import (
 type distantCluster struct {
 	changingCluster
 	roundTrip, perAnswer time.Duration
+	jitter               time.Duration            // the most that an answer is late
 	missing              map[string]time.Duration // the topics that it lacks, with the extra time to say so
 
 	mu      sync.Mutex
@@ -30,6 +31,7 @@ type distantCluster struct {
 
 func (c *distantCluster) Topic(ctx context.Context, cluster, topic string) (topics.Remote, error) {
 	c.mu.Lock()
+	late := c.jitter * time.Duration(c.lookups%10) / 9
 	c.lookups++
 	queued := max(time.Until(c.busy), 0) + c.perAnswer
 	c.busy = time.Now().Add(queued)
@@ -38,7 +40,7 @@ func (c *distantCluster) Topic(ctx context.Context, cluster, topic string) (topi
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	extra, missing := c.missing[topic]
-	if !wake.After(ctx, queued+c.roundTrip+extra) {
+	if !wake.After(ctx, queued+c.roundTrip+late+extra) {
 		return topics.Remote{}, federation.ErrUnreachable
 	}
 	if missing {
@@ -60,15 +62,16 @@ func linksToEast(n int) api.Apply {
 
 func TestApplyLooksUpAllTargetsAsFastAsTheLineAllows(t *testing.T) {
 	for name, c := range map[string]struct {
-		links             int
-		perAnswer, within time.Duration
+		links                     int
+		perAnswer, jitter, within time.Duration
 	}{
 		"distant":     {links: 1000, within: 1200 * time.Millisecond},
 		"many":        {links: 10_000, within: 7 * time.Second},
+		"jitter":      {links: 300, jitter: 300 * time.Millisecond, within: 3 * time.Second},
 		"narrow line": {links: 300, perAnswer: 70 * time.Millisecond, within: 25 * time.Second}, // one by one, 45 s
 	} {
 		virtual.Test(t, func(t *testing.T) {
-			east := &distantCluster{roundTrip: 80 * time.Millisecond, perAnswer: c.perAnswer}
+			east := &distantCluster{roundTrip: 80 * time.Millisecond, perAnswer: c.perAnswer, jitter: c.jitter}
 			w := linkedTo(t, east)
 			for _, east.id = range []topics.ID{7, 8} { // the second apply repairs every link
 				east.lookups = 0
