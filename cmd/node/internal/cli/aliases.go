@@ -38,6 +38,12 @@ var aliases = []struct {
 
 // expandAlias replaces an alias with the name of its command, wherever the flags are. It does not change other lines.
 func expandAlias(root *cobra.Command, args []string) []string {
+	for _, a := range aliases {
+		if len(args) > 0 && hasWord(a.words, args[0]) { // a word behind a flag is an argument, as in "groups --json add"
+			return expandLeadingAlias(args)
+		}
+	}
+
 	ordered := moveFlagsLast(root, args)
 	expanded := expandLeadingAlias(ordered)
 	if slices.Equal(expanded, ordered) {

@@ -112,6 +112,8 @@ func TestAliasesAreFoundAmongFlags(t *testing.T) {
 		"--addr list topics":     "--addr list topics",
 		"topics --wide list":     "topics --wide list",
 		"topics -- list":         "topics -- list",
+		"ls --wide list":         "topics --wide list",
+		"groups --json add":      "group list --json add",
 		"--id leader start":      "--id leader start",
 		"--addr h destroy nodes": "--addr h destroy nodes",
 	} {
