@@ -174,6 +174,11 @@ func runInLab(ctx context.Context, o options) (err error) {
 			return err
 		}
 	}
+
+	// The report links the logs that are beside it.
+	if err := keepLogs(l, o.Report); err != nil {
+		return err
+	}
 	if o.knownFailures {
 		return expectKnownFailures(o.Report, judge(o.Report, os.Stdout))
 	}
