@@ -28,6 +28,13 @@ func TestQuietTopicKeepsItsBacklogButNoOldGraph(t *testing.T) {
 		}
 
 		want = append(want, run.publish(5, 10)...)
+		current := run.Topic("a").fanout.Load()
+		g.Commit(fsm.SetRelay{On: true}) // which leaves the graph as it is
+		time.Sleep(2 * pruneEvery)
+		if run.Topic("a").fanout.Load() != current {
+			t.Error("the fan-out for the current graph is gone")
+		}
+
 		run.opener.setFail("topic.x", nil)
 		run.expect(t, "topic.x", want)
 	})

@@ -71,3 +71,18 @@ func FuzzTarget(f *testing.F) {
 		}
 	})
 }
+
+func TestAddressesFormatsEachServerOnce(t *testing.T) {
+	var addresses Addresses
+	for _, topic := range []string{"a", "b"} {
+		for _, address := range []string{"@ one", "@ two"} {
+			target, err := Target(Identity("Far", topic), address)
+			if err != nil || addresses.Of(target) != address {
+				t.Errorf("got %q and %v, want %q", addresses.Of(target), err, address)
+			}
+		}
+	}
+	if len(addresses.known) != 2 {
+		t.Errorf("%d entries for two servers", len(addresses.known))
+	}
+}

@@ -52,8 +52,7 @@ func (p *applyPlan) recreatedTargets(ctx context.Context, clusters Clusters, d *
 		if !tried || l.err != nil {
 			if !warned[req.Cluster] {
 				warned[req.Cluster] = true
-				p.warn("not all targets of the links to cluster %q were confirmed, beginning with %q; "+
-					"see floe status, or raise --timeout if the line is slow", req.Cluster, req.To)
+				p.warn("not all targets of the links to cluster %q were confirmed, beginning with %q; see floe status", req.Cluster, req.To)
 			}
 			continue
 		}

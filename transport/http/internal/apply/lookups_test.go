@@ -118,3 +118,17 @@ func TestMissingTargetsDoNotEndTheCheckOfExistingLinks(t *testing.T) {
 		}
 	})
 }
+
+func TestApplyLooksUpEachTargetOnceAndOnlyInItsOwnCluster(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		east := &distantCluster{}
+		w := linkedTo(t, east)
+		w.Apply(t, linksToEast(3))
+		east.lookups = 0
+
+		script := linksToEast(5).Script + "link t.0 east/t.4; link t.0 Old/x --at 'tcp -h h -p 1'; create local; link t.0 local"
+		if _, refusal, body := w.Apply(t, api.Apply{Script: script}); refusal != "" || east.lookups != 5 {
+			t.Errorf("%d lookups, want 5: %s", east.lookups, body)
+		}
+	})
+}
