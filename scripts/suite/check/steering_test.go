@@ -54,6 +54,9 @@ func TestSteeringRequiresExactlyTheAcknowledgedReceivers(t *testing.T) {
 
 			v := check.Steering(records, ops, c.faults)
 			wantBroken(t, v, c.broken)
+			if c.faults == nil && !strings.HasPrefix(v.Checked, "1 events under 1 states") {
+				t.Errorf("checked %q, want the event to count", v.Checked)
+			}
 			if c.broken {
 				wantNamed(t, v, "after operation 1 ", "through n1 at 10.0 s")
 			}
