@@ -20,7 +20,5 @@ func (s *traceService) traceMessage(ctx context.Context, v *fsm.View, q query) (
 }
 
 func (s *traceService) messages() *explain.Messages {
-	return &explain.Messages{
-		Node: s.replica.node.ID(), Apps: s.apps, Endpoints: s.endpoints, Cluster: s.nodes, Subscribers: s.nativeSubscribers,
-	}
+	return &explain.Messages{Apps: s.apps, Endpoints: s.endpoints, Cluster: s.nodes, Subscribers: s.nativeSubscribers}
 }

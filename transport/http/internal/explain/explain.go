@@ -9,9 +9,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// Messages explains messages from the point of view of one node. Its interfaces may be nil.
+// Messages explains messages from the point of view of one node. Its interfaces may be nil, but Endpoints needs Cluster.
 type Messages struct {
-	Node      string
 	Apps      Apps
 	Endpoints Endpoints
 	Cluster   Cluster
@@ -29,7 +28,8 @@ type Endpoints interface {
 	PassedOver(endpoint string) (why string)
 }
 
-// Cluster reports the cluster's status.
+// Cluster reports the node's id and the cluster's status.
 type Cluster interface {
+	ID() string
 	Status(ctx context.Context) api.Status
 }

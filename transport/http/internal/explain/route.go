@@ -213,7 +213,7 @@ func (s *Messages) explainSkipped(v *fsm.View, group []string) (why []string) {
 		return nil
 	}
 	healthy := func(m string) bool { return !v.Distribution.IsDead(m) && s.Endpoints.PassedOver(m) == "" }
-	hasHealthy, node := slices.ContainsFunc(group, healthy), s.Node
+	hasHealthy, node := slices.ContainsFunc(group, healthy), s.Cluster.ID()
 	for _, member := range group {
 		reason := s.Endpoints.PassedOver(member)
 		switch {
