@@ -596,7 +596,7 @@ func TestHandOverRecallsTheEventsInFlight(t *testing.T) {
 		c.publish(0, "e", 2*groupWindow)
 		time.Sleep(time.Second)
 		sender := c.nodes[0].sender.Load()
-		c.nodes[0].hub.Hold(map[uint64]bool{c.group.View().Graph.Topic("orders").Subscriptions[0].Serial: true})
+		resume := c.nodes[0].hub.Pause()
 		sender.Recall()
 		w.kill()
 		c.work(at, "orders", acksAfter(0))
@@ -604,7 +604,7 @@ func TestHandOverRecallsTheEventsInFlight(t *testing.T) {
 		if waiting := sender.receiver.Waiting(); waiting != 2*groupWindow {
 			t.Errorf("%d events wait", waiting)
 		}
-		c.nodes[0].hub.Hold(nil)
+		resume()
 		time.Sleep(11 * time.Second)
 		c.want(2*groupWindow, 0, groupWindow)
 	})
