@@ -245,9 +245,14 @@ func (c *conn) drained() bool {
 	c.mu.Lock()
 	idle := c.head == len(c.ready) || c.state == connLost
 	c.mu.Unlock()
+	return idle && !c.hasPending()
+}
+
+// hasPending reports whether a request of any source has no reply yet.
+func (c *conn) hasPending() bool {
 	c.pendingMu.Lock()
 	defer c.pendingMu.Unlock()
-	return idle && len(c.pending) == 0
+	return len(c.pending) > 0
 }
 
 // fail closes the connection and records the first cause. Data that is still in the kernel is discarded, because it

@@ -121,6 +121,15 @@ func (s *server) stop() {
 	s.wg.Wait()
 }
 
+// closeIdle sends CloseConnection on all connections.
+func (s *server) closeIdle() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for nc := range s.conns {
+		nc.Write(proto.AppendClose(nil))
+	}
+}
+
 // cut resets all connections. Their buffered requests are discarded, so that they do not interleave with requests on
 // new connections.
 func (s *server) cut() {

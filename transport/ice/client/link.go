@@ -50,7 +50,7 @@ type link struct {
 	unregistered time.Time
 	// missingSince is when the current series of ObjectNotExist replies began, or zero.
 	missingSince time.Time
-	// closedBy is the address that has closed the link's connection gracefully since the last accepted request.
+	// closedBy is the address that has closed the link's connection instead of replying; see preferOthers.
 	closedBy address
 	// connectFailed is set from a failed attempt to connect until the next request.
 	connectFailed bool

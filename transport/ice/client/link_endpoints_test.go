@@ -85,6 +85,34 @@ func TestLinkPrefersAnotherEndpointOnlyAfterAGracefulClose(t *testing.T) {
 	}
 }
 
+// A server can publish an address at which the sender's host has another server.
+func TestLinkStaysWithItsTargetThroughARestart(t *testing.T) {
+	for name, busy := range map[string]bool{"idle": false, "busy": true} {
+		memnet.Run(t, name, func(t *testing.T) {
+			far, neighbour := asTopic(newServer(t)), newServer(t, always(replyObjectNotExist))
+			far.set(returns(proxyTo(proto.Twoway, far.endpoint(), neighbour.endpoint())))
+			st := newFixture(t, Config{Selection: Selection{Ordered: true}}, delivery.Config{})
+			st.group.linkTo(remoteTopic(far.server))
+			st.publish("a")
+			time.Sleep(time.Second)
+
+			var atNeighbour []string
+			if busy {
+				far.set(once("forward", closeGracefully))
+				atNeighbour = []string{"forward"}
+			} else {
+				far.closeIdle()
+				time.Sleep(time.Second)
+			}
+			st.publish("b")
+			time.Sleep(10 * time.Second)
+
+			wantEqual(t, far.events(), []string{"a", "b"})
+			wantEqual(t, neighbour.executed(), atNeighbour)
+		})
+	}
+}
+
 func TestPreferOthersLeavesTheHostButNotPreferredEncryption(t *testing.T) {
 	closed := address{kind: proto.EndpointTCP, host: "n1", port: 1}
 	secure := address{kind: proto.EndpointSSL, host: "n1", port: 2}

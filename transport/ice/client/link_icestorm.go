@@ -88,12 +88,16 @@ func (c *Client) linkTarget(ctx context.Context, topic *proto.Proxy) (direct *pr
 }
 
 // preferOthers moves the server that has closed the link's connection to the end, with all endpoints on its host. A floe
-// node closes a connection to send a link away from a bad disk.
+// node closes a connection to send a link away from a bad disk. This applies to one attempt only, because a server that
+// stops closes it too, and its other endpoints may lead to another server.
 func (s *link) preferOthers(addresses []address) []address {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	addresses = moveToEnd(addresses, s.closedBy)
-	addresses = moveAllToEnd(addresses, func(a address) bool { return a.host == s.closedBy.host })
+	closedBy := s.closedBy
+	s.closedBy = address{}
+
+	addresses = moveToEnd(addresses, closedBy)
+	addresses = moveAllToEnd(addresses, func(a address) bool { return a.host == closedBy.host })
 	if s.client.config.Selection.PreferSecure {
 		addresses = moveAllToEnd(addresses, address.plain)
 	}

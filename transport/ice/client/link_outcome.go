@@ -64,7 +64,6 @@ func (s *link) handleReply(a *attempt, r *proto.Reply, offered int, b *delivery.
 	case accepted:
 		s.learnFrom(a, offered)
 		s.missingSince = time.Time{}
-		s.closedBy = address{}
 		s.probation = max(0, s.probation-1)
 		s.receiver.Done(s.popRequest())
 	case r.Status <= proto.StatusOperationNotExist:
@@ -170,7 +169,7 @@ func (s *link) lost(c *conn, cause error) {
 	if errors.Is(cause, errReceiverDown) {
 		s.disownedBy = c.address
 	}
-	if errors.Is(cause, errPeerClosed) {
+	if errors.Is(cause, errPeerClosed) && c.hasPending() {
 		s.closedBy = c.address
 	}
 	s.conn, s.pipelined = nil, nil
