@@ -21,6 +21,9 @@ const (
 	// runningTime is how long the peer has to show that it runs. It allows for one repeated SYN, because the library's
 	// listen queue holds only two connections.
 	runningTime = 1500 * time.Millisecond
+	// maxQueriedRoutes is the largest table whose apps are queried. A query is an update, for which libraries before 4.4.6
+	// list their routes in an array of this size, without a check. They crash on a larger table.
+	maxQueriedRoutes = 2048
 )
 
 // queryState schedules the queries on a dialed connection. With the zero value, tables need not wait.
@@ -39,6 +42,8 @@ func (s *session) planQueries(in *inputs, address string) queryState {
 	case s.listenOnly: // it is whoever has the address
 		wait = 0
 	case s.conn != nil: // the app seems to be mute, and tries its addresses in turn
+		wait = 0
+	case in.view.Routes.State().Table.Len() > maxQueriedRoutes:
 		wait = 0
 	case failedBefore && !s.expectsOther(in.view, address):
 		wait = newcomerTime

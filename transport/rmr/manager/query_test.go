@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -110,6 +111,7 @@ func TestDeclaredAppIsServedDespiteAnotherClustersTable(t *testing.T) {
 func TestQueryDelaysOnlyAppsThatDoNotAnswer(t *testing.T) {
 	for name, c := range map[string]struct {
 		oldLibrary, paused bool
+		routes             int
 		answer             rmrapp.Answer
 		want               time.Duration
 		queries            uint64
@@ -118,6 +120,9 @@ func TestQueryDelaysOnlyAppsThatDoNotAnswer(t *testing.T) {
 		"mute":        {answer: rmrapp.Silent, want: 500 * time.Millisecond, queries: 2},
 		"old library": {oldLibrary: true, want: 500 * time.Millisecond, queries: 2},
 		"paused":      {paused: true, want: 5 * time.Second},
+
+		"largest table that an old library can update": {routes: 2048, queries: 1},
+		"table whose update would crash it":            {routes: 2049},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			g := newFakeNode(t)
@@ -125,7 +130,11 @@ func TestQueryDelaysOnlyAppsThatDoNotAnswer(t *testing.T) {
 			m := serve(t, g)
 			a := startServed(t, m.address, func(cfg *rmrapp.Config) { cfg.NoDeltaAck = c.oldLibrary })
 			m.halt()
-			g.load(t, "mse|100|-1|b:1")
+			routes := []string{"mse|100|-1|b:1"}
+			for subID := range c.routes - 1 {
+				routes = append(routes, fmt.Sprintf("mse|101|%d|b:1", subID))
+			}
+			g.load(t, routes...)
 			a.SetAnswer(c.answer)
 			if c.paused {
 				a.Pause(true)
