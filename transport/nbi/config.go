@@ -42,6 +42,9 @@ type Config struct {
 	// AwaitE2Ts returns once the connected E2Ts have a table version, or ctx is done. If it is nil, the response to a
 	// subscription does not wait for them.
 	AwaitE2Ts func(ctx context.Context, version uint64)
+	// Unreachable returns the RMR applications that the route manager has dialed in vain. If it is nil, ?wait=applied also
+	// waits for replicas that have vanished.
+	Unreachable func(ctx context.Context) []string
 	// CommitWithin limits how long a request waits for its commit. The default is 1.8 s, because submgr waits 2 s and
 	// does not retry.
 	CommitWithin time.Duration

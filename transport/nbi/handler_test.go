@@ -347,6 +347,36 @@ func testWaitUntilApplied(t *testing.T) {
 	}
 }
 
+func TestWaitOmitsOnlyAnUnreachableReplicaWhoseSiblingHasTheChange(t *testing.T) {
+	const sibling, replica = "x:1", "x:1@10.0.0.1:4561"
+	for name, c := range map[string]struct {
+		acks        bool
+		unreachable []string
+		want        int
+	}{
+		"vanished":         {acks: true, unreachable: []string{replica}, want: 201},
+		"slow":             {acks: true, want: 202},
+		"all are vanished": {unreachable: []string{sibling, replica}, want: 202},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g := newGroup(t)
+			f := serve(t, nbi.Config{Group: g, Unreachable: func(context.Context) []string { return c.unreachable }})
+			g.must(t, fsm.RegisterApp{Name: sibling, Node: "n1"}, fsm.RegisterApp{Name: replica, Node: "n1"})
+
+			done := make(chan answer, 1)
+			go func() { done <- f.do("POST", "/handles/e2t?wait=applied&timeout=2s", `{"E2TAddress":"x:1","ranNamelist":["a"]}`) }()
+			time.Sleep(time.Second)
+			if c.acks {
+				app, _ := g.View().App(sibling)
+				g.must(t, fsm.AckApps{Acks: []fsm.AppAck{{Name: sibling, Serial: app.Serial, Version: g.View().TableVersion()}}})
+			}
+			if a := <-done; a.code != c.want {
+				t.Errorf("response = %d %s, want %d", a.code, a.body, c.want)
+			}
+		})
+	}
+}
+
 func TestShutdownInterruptsWaitApplied(t *testing.T) {
 	memnet.Test(t, testShutdownInterruptsWaitApplied)
 }

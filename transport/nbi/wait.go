@@ -3,8 +3,11 @@ package nbi
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
+
+	"floe/fsm"
 )
 
 // maxWait is the largest timeout allowed with ?wait=applied.
@@ -73,7 +76,7 @@ func (s *Server) wait(ctx context.Context, version uint64, within time.Duration)
 	defer cancel()
 	for {
 		changed := s.config.Group.Changed()
-		missing := s.behind(version)
+		missing := s.behind(ctx, version)
 		if len(missing) == 0 {
 			return nil
 		}
@@ -87,14 +90,26 @@ func (s *Server) wait(ctx context.Context, version uint64, within time.Duration)
 	}
 }
 
-func (s *Server) behind(version uint64) []string {
+// behind returns the applications that lack version, or nil if those are only replicas that have vanished. Each rolling
+// deployment leaves such a record until it expires.
+func (s *Server) behind(ctx context.Context, version uint64) []string {
+	v := s.config.Group.View()
+	hasVersion := func(a fsm.App) bool { return a.Acked >= version && (a.Acked > 0 || !a.Dialed) }
+
 	var names []string
-	for _, a := range s.config.Group.View().Apps {
-		if a.Acked < version || a.Dialed && a.Acked == 0 {
+	onlyReplicas := true
+	for _, a := range v.Apps {
+		if !hasVersion(a) {
 			names = append(names, a.Name)
+			onlyReplicas = onlyReplicas && slices.ContainsFunc(v.Replicas(a.Endpoint()), hasVersion)
 		}
 	}
-	return names
+	if len(names) == 0 || !onlyReplicas || s.config.Unreachable == nil {
+		return names
+	}
+
+	unreachable := s.config.Unreachable(ctx)
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(unreachable, name) })
 }
 
 // setVersion sets the ETag header to the table version.

@@ -203,6 +203,10 @@ func TestCutOffReplicaGetsItsTableAfterwards(t *testing.T) {
 			if got := m.ExpectedApps(); len(got) != 1 || !got[0].Connected {
 				t.Errorf("ExpectedApps() = %+v, want only the connected replica", got)
 			}
+			want := []string{"kpi:4560@10.0.0.1:4561", "kpi:4560"}[cut : cut+1]
+			if got := m.Unreachable(t.Context()); !slices.Equal(got, want) {
+				t.Errorf("Unreachable() = %q, want %q", got, want)
+			}
 
 			heal()
 			time.Sleep(time.Minute)

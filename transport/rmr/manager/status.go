@@ -185,6 +185,16 @@ func (m *Manager) AllApps(ctx context.Context) []AppStatus {
 	return out
 }
 
+// Unreachable returns the apps that their nodes have dialed in vain. It takes as long as [Manager.AllApps].
+func (m *Manager) Unreachable(ctx context.Context) (names []string) {
+	for _, st := range m.AllApps(ctx) {
+		if strings.HasPrefix(st.Error, unreachablePrefix) {
+			names = append(names, st.Name)
+		}
+	}
+	return names
+}
+
 func (m *Manager) gather(ctx context.Context, v *fsm.View) (reported map[string]AppStatus, failed map[string]error) {
 	reported, failed = map[string]AppStatus{}, map[string]error{}
 	called := map[string]bool{}

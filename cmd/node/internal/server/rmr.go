@@ -129,6 +129,7 @@ func (n *Node) makeNBI() error {
 	}
 	config.Connections, config.PerAddress = n.options.MaxConnections, n.options.MaxPerAddress
 	config.Reachable, config.AwaitE2Ts = n.manager.Reachable, n.manager.AwaitE2Ts
+	config.Unreachable = n.manager.Unreachable
 	n.nbi = nbi.New(config)
 	return nil
 }
