@@ -32,7 +32,7 @@ func Apps(ops []history.Op) Verdict {
 		}
 		apps++
 		if len(pushes[o.Key]) == 0 {
-			v.addViolation("%s on %s never received a table", o.Key, o.Node)
+			v.addViolation("%s never received a table, up to %s", o.Key, describe(o))
 		} else if o.Out.Text != final.Text {
 			v.addLoss(o.Start, []string{o.Key},
 				"%s on %s ended with table %d, which differs from the cluster's routes; MEIDs: %s",

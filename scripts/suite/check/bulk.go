@@ -44,7 +44,7 @@ func Bulk(ops []history.Op) Verdict {
 			}
 			complete := func(cost int32) bool { return links[cost] == BulkTopics*BulkTopics }
 			if !complete(last) && !slices.ContainsFunc(unknown, complete) {
-				v.addViolation("%s has link counts by cost %v; the last acknowledged cost is %d", o.Node, links, last)
+				v.addViolation("%s has link counts by cost %v; the last acknowledged cost is %d", describe(o), links, last)
 			}
 		}
 	}

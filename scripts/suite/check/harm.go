@@ -80,7 +80,7 @@ func SilentHarm(run StatusRun) Verdict {
 	v := newVerdict(NoSilentHarm)
 	for _, o := range checks {
 		if len(o.Out.Problems) > 0 && !o.Out.Refused {
-			v.addViolation("floe status --check passed on %s despite the problem: %s", o.Node, o.Out.Problems[0])
+			v.addViolation("%s passed despite the problem: %s", describe(o), o.Out.Problems[0])
 		}
 	}
 	harms := 0

@@ -88,12 +88,12 @@ func checkServiceResumes(v *Verdict, o history.Op, changes []history.Op, run Mem
 func checkFinalVoters(v *Verdict, final, last history.Op, run MembersRun) {
 	for _, n := range run.Stay {
 		if !run.Churned && !slices.Contains(final.Out.Voters, n) {
-			v.addViolation("%s does not list %s as a voter, but it was never removed", final.Node, n)
+			v.addViolation("%s does not list %s as a voter, but it was never removed", describe(final), n)
 		}
 	}
 	for _, n := range final.Out.Voters {
 		if !slices.Contains(run.Stay, n) && n != last.Key {
-			v.addViolation("%s lists %s as a voter, but it never joined", final.Node, n)
+			v.addViolation("%s lists %s as a voter, but it never joined", describe(final), n)
 		}
 	}
 	if last.Outcome != history.OK {
@@ -102,7 +102,7 @@ func checkFinalVoters(v *Verdict, final, last history.Op, run MembersRun) {
 	exists := slices.Contains(final.Out.Voters, last.Key)
 	if exists != (last.Func == "join") {
 		v.addViolation("the last acknowledged membership change was %s, but %s lists the voters %s",
-			describe(last), final.Node, strings.Join(final.Out.Voters, ", "))
+			describe(last), describe(final), strings.Join(final.Out.Voters, ", "))
 	}
 }
 
