@@ -128,7 +128,7 @@ func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
 
 func TestRenderRefusesMissingRowsAndMixedResults(t *testing.T) {
 	dir, manual := publication(t)
-	if err := os.Remove(resultsPath(dir, "outage")); err != nil {
+	if err := os.Remove(resultsPath(dir, "ice38")); err != nil {
 		t.Fatal(err)
 	}
 	before := readPages(manual)
@@ -136,7 +136,7 @@ func TestRenderRefusesMissingRowsAndMixedResults(t *testing.T) {
 		t.Errorf("err = %v, want errIncomplete and an unchanged page", err)
 	}
 	for _, other := range []origin{{Build: "other"}, {Machine: machine{Cores: 64}}} {
-		if err := (&results{origin: other}).save(resultsPath(dir, "outage")); err != nil {
+		if err := (&results{origin: other}).save(resultsPath(dir, "ice38")); err != nil {
 			t.Fatal(err)
 		}
 		if err := render(dir, manual); !errors.Is(err, errMixed) || readPages(manual) != before {
