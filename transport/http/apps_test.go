@@ -70,6 +70,20 @@ func TestAppRelayAndMessageTraceEndpoints(t *testing.T) {
 	}
 }
 
+func TestTraceSaysIfNoNodeTakesCopiesForTopics(t *testing.T) {
+	w := newFixture(t)
+	w.group.Must(fsm.CreateTopic{Name: "alarms"})
+	w.Do(t, "POST", "/v1/routes", "newrt|start\nmse|1003|-1|topic:alarms\nnewrt|end|1\n")
+
+	for _, listener := range []string{"rtg", "rmr-topics"} {
+		w.group.Must(fsm.SetMember{Member: fsm.Member{ID: "n1", Addresses: map[string][]string{listener: {"10.0.0.1:4563"}}}})
+		_, body, _ := w.Do(t, "GET", "/v1/trace/message?mtype=1003", nil)
+		if said := strings.Contains(body, "no node has the listener rmr-topics"); said != (listener == "rtg") {
+			t.Errorf("with the listener %s: %s", listener, body)
+		}
+	}
+}
+
 // If a sender is given without its port, both the route lookup and the application check suggest the full name.
 func TestSenderWithoutPortGetsSuggestion(t *testing.T) {
 	w := newFixture(t)

@@ -141,7 +141,7 @@ func (s *Messages) explainPath(v *fsm.View, req routing.Query, found *api.RouteF
 			why = append(why, "applications send it directly to the endpoint, using their own route table")
 		}
 		if topics > 0 {
-			why = append(why, "applications send copies for topics to a node's --rmr-topics listener, which replaces the topic in their route table")
+			why = append(why, explainTopicListener(v))
 		}
 	}
 	if found.Owner != "" {
@@ -159,6 +159,15 @@ func (s *Messages) explainPath(v *fsm.View, req routing.Query, found *api.RouteF
 		why = append(why, s.explainSkipped(v, g)...)
 	}
 	return why
+}
+
+// explainTopicListener describes how a copy for a topic reaches floe without the relay.
+func explainTopicListener(v *fsm.View) string {
+	listens := func(m fsm.Member) bool { return m.Address("rmr-topics") != "" }
+	if len(v.Members) > 0 && !slices.ContainsFunc(v.Members, listens) {
+		return "applications send no copies for topics, because no node has the listener rmr-topics"
+	}
+	return "applications send copies for topics to a node's --rmr-topics listener, which replaces the topic in their route table"
 }
 
 // explainSender reports which table the sender has. a is its record, or zero.
