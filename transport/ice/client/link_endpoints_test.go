@@ -87,29 +87,46 @@ func TestLinkPrefersAnotherEndpointOnlyAfterAGracefulClose(t *testing.T) {
 
 // A server can publish an address at which the sender's host has another server.
 func TestLinkStaysWithItsTargetThroughARestart(t *testing.T) {
-	for name, busy := range map[string]bool{"idle": false, "busy": true} {
+	for name, tt := range map[string]struct {
+		restart     func(*server)
+		atNeighbour []string
+	}{
+		"idle":               {restart: (*server).closeIdle},
+		"busy, back at once": {restart: func(s *server) { s.set(once("forward", closeGracefully)) }, atNeighbour: []string{"forward"}},
+		"busy":               {restart: func(s *server) { s.set(closesAndPauses) }},
+	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			far, neighbour := asTopic(newServer(t)), newServer(t, always(replyObjectNotExist))
 			far.set(returns(proxyTo(proto.Twoway, far.endpoint(), neighbour.endpoint())))
-			st := newFixture(t, Config{Selection: Selection{Ordered: true}}, delivery.Config{})
+			config := Config{Selection: Selection{Ordered: true}, DiscardInterval: time.Minute}
+			st := newFixture(t, config, delivery.Config{Interval: time.Minute})
 			st.group.linkTo(remoteTopic(far.server))
 			st.publish("a")
 			time.Sleep(time.Second)
 
-			var atNeighbour []string
-			if busy {
-				far.set(once("forward", closeGracefully))
-				atNeighbour = []string{"forward"}
-			} else {
-				far.closeIdle()
-				time.Sleep(time.Second)
-			}
+			tt.restart(far.server)
+			time.Sleep(time.Second)
 			st.publish("b")
 			time.Sleep(10 * time.Second)
 
 			wantEqual(t, far.events(), []string{"a", "b"})
-			wantEqual(t, neighbour.executed(), atNeighbour)
+			wantEqual(t, neighbour.executed(), tt.atNeighbour)
 		})
+	}
+}
+
+// closesAndPauses makes a server close its connection at the next request, and have no objects for a second.
+func closesAndPauses(s *server) {
+	var stopped time.Time
+	s.decide = func(*proto.Request) action {
+		switch {
+		case stopped.IsZero():
+			stopped = time.Now()
+			return closeGracefully
+		case time.Since(stopped) < time.Second:
+			return replyObjectNotExist
+		}
+		return replyOK
 	}
 }
 
@@ -118,9 +135,8 @@ func TestPreferOthersLeavesTheHostButNotPreferredEncryption(t *testing.T) {
 	secure := address{kind: proto.EndpointSSL, host: "n1", port: 2}
 	other := address{kind: proto.EndpointTCP, host: "n2", port: 1}
 	for preferSecure, want := range map[bool][]address{false: {other, secure, closed}, true: {secure, other, closed}} {
-		s := &link{closedBy: closed}
-		s.client = newClient(t, Config{Selection: Selection{PreferSecure: preferSecure}})
-		if got := s.preferOthers([]address{closed, secure, other}); !slices.Equal(got, want) {
+		c := newClient(t, Config{Selection: Selection{PreferSecure: preferSecure}})
+		if got := c.preferOthers([]address{closed, secure, other}, closed); !slices.Equal(got, want) {
 			t.Errorf("PreferSecure %v: got %v, want %v", preferSecure, got, want)
 		}
 	}

@@ -41,6 +41,7 @@ func (s *link) resolveIceStorm(ctx context.Context) (route, error) {
 		return route{}, fmt.Errorf("proxy of the linked topic: %w", err)
 	}
 
+	closedBy := s.takeClosedBy()
 	direct, fromLocator, err := s.client.linkTarget(ctx, &topic)
 	if err != nil {
 		return route{}, s.classifyLookup(fmt.Errorf("getLinkProxy: %w", err))
@@ -63,7 +64,7 @@ func (s *link) resolveIceStorm(ctx context.Context) (route, error) {
 		addresses = slices.DeleteFunc(addresses, address.plain)
 	}
 	addresses = s.client.withoutOwn(ctx, addresses)
-	return route{target: proto.AppendTarget(nil, p.Identity, p.Facet), addresses: s.preferOthers(addresses)}, nil
+	return route{target: proto.AppendTarget(nil, p.Identity, p.Facet), addresses: s.client.preferOthers(addresses, closedBy)}, nil
 }
 
 // LinkTarget returns the proxy of a topic with the endpoints at which a link would call it now.
@@ -87,18 +88,22 @@ func (c *Client) linkTarget(ctx context.Context, topic *proto.Proxy) (direct *pr
 	return withEndpoints(&twoway, endpoints), fromLocator, nil
 }
 
-// preferOthers moves the server that has closed the link's connection to the end, with all endpoints on its host. A floe
-// node closes a connection to send a link away from a bad disk. This applies to one attempt only, because a server that
-// stops closes it too, and its other endpoints may lead to another server.
-func (s *link) preferOthers(addresses []address) []address {
+// takeClosedBy returns closedBy for one attempt to connect. A server that stops closes its connections too, and its other
+// endpoints may lead to another server.
+func (s *link) takeClosedBy() address {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	closedBy := s.closedBy
 	s.closedBy = address{}
+	return closedBy
+}
 
+// preferOthers moves the server that has closed a link's connection to the end, with all endpoints on its host. A floe
+// node closes a connection to send a link away from a bad disk.
+func (c *Client) preferOthers(addresses []address, closedBy address) []address {
 	addresses = moveToEnd(addresses, closedBy)
 	addresses = moveAllToEnd(addresses, func(a address) bool { return a.host == closedBy.host })
-	if s.client.config.Selection.PreferSecure {
+	if c.config.Selection.PreferSecure {
 		addresses = moveAllToEnd(addresses, address.plain)
 	}
 	return addresses
