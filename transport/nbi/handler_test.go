@@ -364,7 +364,9 @@ func TestWaitOmitsOnlyAnUnreachableReplicaWhoseSiblingHasTheChange(t *testing.T)
 			g.must(t, fsm.RegisterApp{Name: sibling, Node: "n1"}, fsm.RegisterApp{Name: replica, Node: "n1"})
 
 			done := make(chan answer, 1)
-			go func() { done <- f.do("POST", "/handles/e2t?wait=applied&timeout=2s", `{"E2TAddress":"x:1","ranNamelist":["a"]}`) }()
+			go func() {
+				done <- f.do("POST", "/handles/e2t?wait=applied&timeout=2s", `{"E2TAddress":"x:1","ranNamelist":["a"]}`)
+			}()
 			time.Sleep(time.Second)
 			if c.acks {
 				app, _ := g.View().App(sibling)
