@@ -1,6 +1,7 @@
 package apply_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -62,16 +63,17 @@ func linksToEast(n int) api.Apply {
 
 func TestApplyLooksUpAllTargetsAsFastAsTheLineAllows(t *testing.T) {
 	for name, c := range map[string]struct {
-		links                     int
-		perAnswer, jitter, within time.Duration
+		links                                int
+		roundTrip, perAnswer, jitter, within time.Duration
 	}{
 		"distant":     {links: 1000, within: 1200 * time.Millisecond},
 		"many":        {links: 10_000, within: 7 * time.Second},
+		"satellite":   {links: 1000, roundTrip: 600 * time.Millisecond, within: 8 * time.Second},
 		"jitter":      {links: 300, jitter: 300 * time.Millisecond, within: 3 * time.Second},
 		"narrow line": {links: 300, perAnswer: 70 * time.Millisecond, within: 25 * time.Second}, // one by one, 45 s
 	} {
 		virtual.Test(t, func(t *testing.T) {
-			east := &distantCluster{roundTrip: 80 * time.Millisecond, perAnswer: c.perAnswer, jitter: c.jitter}
+			east := &distantCluster{roundTrip: cmp.Or(c.roundTrip, 80*time.Millisecond), perAnswer: c.perAnswer, jitter: c.jitter}
 			w := linkedTo(t, east)
 			for _, east.id = range []topics.ID{7, 8} { // the second apply repairs every link
 				east.lookups = 0
