@@ -95,3 +95,26 @@ func TestAPolicyThatReturnsWhileTheSpoolIsOffHoldsNoEventBack(t *testing.T) {
 		run.expect("a/s", 3, 6)
 	})
 }
+
+func TestDeletedFailedEventsDoNotCountWhileTheSpoolIsOff(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.acknowledged("a", 0, 3)
+		run.disk = run.disk.Crash(nil)
+		run.syncedRun = startOn(t, run.g, BudgetConfig{SpoolDir: t.TempDir()}, run.disk)
+		files := run.FailedDir()
+		if err := files.Append(files.Named("a.jsonl"), []byte("{}\n")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		run.take("a/s", 3)
+		time.Sleep(modelSettleTime)
+
+		if n, err := run.GiveFailed(func(string, []byte) error { return nil }); n != 1 || err != nil {
+			t.Fatalf("GiveFailed() = %d, %v", n, err)
+		}
+		time.Sleep(2 * time.Second)
+		if used := run.Hub.budget.Stats().Spool; used != 0 {
+			t.Errorf("the spool uses %d bytes", used)
+		}
+	})
+}

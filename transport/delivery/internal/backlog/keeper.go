@@ -87,6 +87,7 @@ func (s *Store) checkDisk() {
 // measure checks the free disk space, and returns the spool size that it allows. The caller holds s.writing.
 func (s *Store) measure() (allowed int64, err error) {
 	if s.config.SpoolBytes == 0 && s.spool.Used() == 0 {
+		s.beside.Store(0) // it was measured with a saved backlog, and would never be again
 		return 0, errSpoolOff
 	}
 	var space spool.Space
