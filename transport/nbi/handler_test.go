@@ -355,6 +355,7 @@ func TestWaitOmitsOnlyAnUnreachableReplicaWhoseSiblingHasTheChange(t *testing.T)
 		want        int
 	}{
 		"vanished":         {acks: true, unreachable: []string{replica}, want: 201},
+		"another app too":  {acks: true, unreachable: []string{"a:1", replica}, want: 202},
 		"slow":             {acks: true, want: 202},
 		"all are vanished": {unreachable: []string{sibling, replica}, want: 202},
 	} {
@@ -362,6 +363,9 @@ func TestWaitOmitsOnlyAnUnreachableReplicaWhoseSiblingHasTheChange(t *testing.T)
 			g := newGroup(t)
 			f := serve(t, nbi.Config{Group: g, Unreachable: func(context.Context) []string { return c.unreachable }})
 			g.must(t, fsm.RegisterApp{Name: sibling, Node: "n1"}, fsm.RegisterApp{Name: replica, Node: "n1"})
+			for _, name := range c.unreachable {
+				g.must(t, fsm.RegisterApp{Name: name, Node: "n1"})
+			}
 
 			done := make(chan answer, 1)
 			go func() {

@@ -71,3 +71,18 @@ func TestOnlyVotesAreRepeatedAndOnlyOnABrokenConnection(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedVoteUsesNoOtherIdleConnection(t *testing.T) {
+	g, configure := configurable(t)
+	g.MayVote = func() error { return nil }
+	configure("n2:7")
+
+	var used []*raft.NetworkTransport
+	err := g.askForVote("n2", "", func(t *raft.NetworkTransport, _ raft.ServerAddress) error {
+		used = append(used, t)
+		return io.EOF
+	})
+	if len(used) != 2 || used[0] == used[1] {
+		t.Errorf("the transports were %v, want two different ones; error %v", used, err)
+	}
+}

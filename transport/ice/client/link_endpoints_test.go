@@ -56,6 +56,14 @@ func TestWithoutOwnRemovesOnlyWhatReachesAListener(t *testing.T) {
 	}
 }
 
+func TestOnlyThisHostsAddressesAreInterfaceAddresses(t *testing.T) {
+	for ip, want := range map[string]bool{"127.0.0.1": true, "203.0.113.1": false} {
+		if got := isInterfaceAddress(netip.MustParseAddr(ip)); got != want {
+			t.Errorf("isInterfaceAddress(%s) = %v", ip, got)
+		}
+	}
+}
+
 func TestLinkPrefersAnotherEndpointOnlyAfterAGracefulClose(t *testing.T) {
 	for name, tt := range map[string]struct {
 		end             action

@@ -123,6 +123,28 @@ func TestExportRemovesNothingAfterItsBacklogHasChanged(t *testing.T) {
 	}
 }
 
+func TestCrashKeepsExportedEventsOnlyIfTheirRemovalFailed(t *testing.T) {
+	for _, fails := range []bool{false, true} {
+		spooled(t, 10, 8, func(t *testing.T, g *rig, r *testReader) {
+			x := g.NewExport(1 << 20)
+			x.Add(t.Context(), g.cursors(), 5)
+			if fails {
+				x.walkers[0].reordered--
+			}
+			if _, err := x.Remove(); (err != nil) != fails {
+				t.Fatalf("Remove = %v; want a failure: %v", err, fails)
+			}
+
+			first := 5
+			if fails {
+				first = 0
+				time.Sleep(5 * time.Second)
+			}
+			g.afterCrash().readers[0].expect(sequence(first, 10))
+		})
+	}
+}
+
 func TestSaveKeepsReturnedAndOwnEventsInOrderAndNoStream(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := open(t, crashfs.New(), 2, Config{})
