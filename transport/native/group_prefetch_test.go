@@ -1,6 +1,7 @@
 package native
 
 import (
+	"context"
 	"math"
 	"testing"
 	"time"
@@ -215,12 +216,15 @@ func TestWorkerThatLeavesFreesNoPlaceOfAnotherOnItsConnection(t *testing.T) {
 func TestUnsubscribedWorkerAwaitsMoreThanRepliesUntilItsJobIsDone(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := startGroupCluster(t, 1, 0)
-		w := c.work(0, "orders", acksAfter(3*time.Second))
+		var w *testWorker
+		w = c.work(0, "orders", func(ctx context.Context, payload string, progress func()) string {
+			w.client.Unsubscribe("0", 0) // here, because only one goroutine may issue a client's commands
+			w.client.Flush()
+			return acksAfter(3*time.Second)(ctx, payload, progress)
+		})
 		c.publish(0, "job", 1)
-		time.Sleep(time.Second)
 
-		w.client.Unsubscribe("0", 0)
-		w.client.Flush()
+		time.Sleep(time.Second)
 		if w.client.AwaitsOnlyReplies() {
 			t.Error("the job that it holds does not count")
 		}
