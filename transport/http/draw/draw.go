@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 
 	"floe/transport/http/api"
@@ -100,11 +101,11 @@ func Mermaid(g api.Graph) string {
 }
 
 // hiddenSpaces matches the spaces that a renderer would drop or collapse.
-var hiddenSpaces = regexp.MustCompile(`^\p{Zs}+|\p{Zs}+$| {2,}`)
+var hiddenSpaces = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\p{Zs}+|\p{Zs}+$| {2,}`) })
 
 // label returns the text that a diagram shows for a name.
 func label(name string) string {
-	return hiddenSpaces.ReplaceAllStringFunc(cmp.Or(api.Printable(name), "(empty)"), func(spaces string) string {
+	return hiddenSpaces().ReplaceAllStringFunc(cmp.Or(api.Printable(name), "(empty)"), func(spaces string) string {
 		return strings.Repeat("␣", len([]rune(spaces)))
 	})
 }
@@ -124,13 +125,13 @@ func dotLabel(name string) string {
 }
 
 // mermaidPlain matches names in which Mermaid finds no markup.
-var mermaidPlain = regexp.MustCompile(`^[\pL\pN]+([-./_ ][\pL\pN]+|:\d+)*$`)
+var mermaidPlain = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\pL\pN]+([-./_ ][\pL\pN]+|:\d+)*$`) })
 
 // mermaidText is a label for use between quotes. Even there Mermaid reads
 // directives, Markdown, HTML and icons, so other names are written as entities.
 func mermaidText(name string) string {
 	text := label(name)
-	if mermaidPlain.MatchString(text) && !strings.Contains(text, "direction ") && !strings.Contains(text, "www.") {
+	if mermaidPlain().MatchString(text) && !strings.Contains(text, "direction ") && !strings.Contains(text, "www.") {
 		return text
 	}
 	var b strings.Builder

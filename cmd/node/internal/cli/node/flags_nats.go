@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/server"
@@ -26,14 +27,14 @@ func natsSettings(c *server.NATSConfig) []setting {
 	}
 }
 
-var natsHostName = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
+var natsHostName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\w[\w.-]{0,252}$`) })
 
 func checkNATSPublished(text string) (string, error) {
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
 		host, port = strings.Trim(text, "[]"), "4222"
 	}
-	valid := natsHostName.MatchString(host)
+	valid := natsHostName().MatchString(host)
 	if ip, err := netip.ParseAddr(host); err == nil {
 		valid = !ip.IsUnspecified()
 	}
