@@ -3,6 +3,8 @@ package client
 import (
 	"bytes"
 	"context"
+	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -158,5 +160,53 @@ func TestOnlyAResponseOfTheLocatorEndsACacheEntry(t *testing.T) {
 		if _, found := l.cached(locatorKey(&p), -1); found != kept {
 			t.Errorf("after %q, the entry is kept: %v", failure, found)
 		}
+	}
+}
+
+func TestConcurrentLookupsOfLinksShareOneQuery(t *testing.T) {
+	for name, c := range map[string]struct {
+		wait         waitPolicy
+		firstGivesUp bool
+		queries      int
+	}{
+		"links":                   {wait: failFast, queries: 2},
+		"the first link gives up": {wait: failFast, firstGivesUp: true, queries: 3},
+		"subscribers":             {wait: keepWaiting, queries: 21},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			target := newServer(t)
+			registry := newServer(t, returns(proxyTo(proto.Twoway, target.endpoint())), always(holdReply))
+			l := newFixture(t, Config{Locator: proxyTo(proto.Twoway, registry.endpoint())}, delivery.Config{}).client.locator
+
+			var lookups sync.WaitGroup
+			lookUp := func(ctx context.Context, adapter string, wantErr error) {
+				lookups.Go(func() {
+					p := indirect(adapter)
+					endpoints, err := l.query(ctx, &p, c.wait)
+					if !errors.Is(err, wantErr) || err == nil && endpoints[0].Port != target.endpoint().Port {
+						t.Errorf("got %v and %v, want the target or %v", endpoints, err, wantErr)
+					}
+				})
+				time.Sleep(10 * time.Millisecond)
+			}
+
+			first, giveUp := context.WithCancel(t.Context())
+			defer giveUp()
+			var firstErr error
+			if c.firstGivesUp {
+				firstErr = context.Canceled
+				time.AfterFunc(time.Second, giveUp)
+			}
+			lookUp(first, "west", firstErr)
+			for range 19 {
+				lookUp(t.Context(), "west", nil)
+			}
+			lookUp(t.Context(), "east", nil)
+
+			time.Sleep(2 * time.Second)
+			registry.release()
+			lookups.Wait()
+			wantEqual(t, len(registry.executedEvents()), c.queries)
+		})
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"floe/transport/ice/proto"
 )
 
@@ -29,9 +31,11 @@ func (c *Client) hasLocator() bool {
 
 // locator resolves proxies without endpoints through an Ice locator, such as IceGrid's, and caches the results.
 type locator struct {
-	client *Client
-	mu     sync.Mutex
-	cache  map[string]located
+	client  *Client
+	queries singleflight.Group // by locatorKey
+
+	mu    sync.Mutex
+	cache map[string]located
 }
 
 type located struct {
@@ -186,15 +190,45 @@ func (l *locator) cachedIfReachable(ctx context.Context, p *proto.Proxy, ttl tim
 	return endpoints
 }
 
-// query resolves p at the locator. An object may resolve to an adapter id, which takes a second lookup.
+// errAbandoned ends a shared query whose first caller has given up.
+var errAbandoned = errors.New("the query was abandoned")
+
+// query resolves p at the locator. Concurrent callers share one query, because all links to a server reconnect at once.
+// A subscriber has its own: another caller's timeout must not remove it.
 func (l *locator) query(ctx context.Context, p *proto.Proxy, wait waitPolicy) ([]proto.Endpoint, error) {
+	if wait == keepWaiting {
+		return l.resolve(ctx, *p, wait)
+	}
+
+	target := *p
+	resolve := func() (any, error) {
+		endpoints, err := l.resolve(ctx, target, wait)
+		if err != nil && ctx.Err() != nil {
+			return endpoints, errAbandoned
+		}
+		return endpoints, err
+	}
+	for ctx.Err() == nil {
+		select {
+		case r := <-l.queries.DoChan(locatorKey(p), resolve):
+			if !errors.Is(r.Err, errAbandoned) {
+				return r.Val.([]proto.Endpoint), r.Err
+			}
+		case <-ctx.Done():
+		}
+	}
+	return nil, fmt.Errorf("query the locator: no answer: %w", context.Cause(ctx))
+}
+
+// resolve asks the locator for the endpoints of p. An object may resolve to an adapter id, which takes a second lookup.
+func (l *locator) resolve(ctx context.Context, p proto.Proxy, wait waitPolicy) ([]proto.Endpoint, error) {
 	if !l.client.hasLocator() {
 		if l.client.config.LacksPlugin {
 			return nil, unsupportedError{errNoLocator}
 		}
 		return nil, errNoLocator
 	}
-	found := *p
+	found := p
 	for step := 0; step < 2 && !found.IsNull() && len(found.Endpoints) == 0; step++ { // null means inactive
 		operation, params := "findObjectById", identityParams(found.Identity)
 		if found.AdapterID != "" {
