@@ -211,3 +211,88 @@ func TestOnlyTaggedTableIDsNameAnotherCluster(t *testing.T) {
 		}
 	}
 }
+
+// vanishReplica cuts off the older of two replicas of a known app, and returns it with a function that ends the cut.
+func vanishReplica(t *testing.T, g *fakeNode, m *testManager) (*rmrapp.App, func()) {
+	g.must(t, addE2T("kpi:4560"))
+	older := startServed(t, m.address, onHost(t, "kpi", "10.0.0.1"))
+	startServed(t, m.address, onHost(t, "kpi", "10.0.0.2"))
+
+	heal := memnet.Of(t).Blackhole(older.ControlAddress())
+	older.DropConnections()
+	return older, heal
+}
+
+func TestKnownOnlySparesASeedFileAtAVanishedReplicasAddress(t *testing.T) {
+	for name, c := range map[string]struct {
+		requests, listener bool
+		want               string
+	}{
+		"requesting": {requests: true, want: "seed:1"},
+		"passive":    {want: "seed:1"},
+		"listener":   {listener: true, want: "b:1"},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g := newFakeNode(t)
+			g.load(t, "mse|100|-1|a:1")
+			knownOnly := func(cfg *Config) { cfg.KnownOnly = true }
+			m := serve(t, g, knownOnly, resolving("kpi", "10.0.0.2"))
+			older, heal := vanishReplica(t, g, m)
+			older.Close()
+			g.load(t, "mse|100|-1|b:1")
+			time.Sleep(time.Minute)
+
+			manager := ""
+			if c.requests {
+				manager = m.address
+			}
+			if c.listener {
+				g.must(t, fsm.ChangeListeners{Add: []string{"10.0.0.1:4561"}})
+			}
+			successor := start(t, manager, onHost(t, "rc", "10.0.0.1"), seeded)
+			heal()
+			time.Sleep(time.Minute)
+			wantRoute(t, successor, c.want)
+
+			m.halt()
+			serve(t, g, knownOnly, resolving("kpi", "10.0.0.2"))
+			time.Sleep(time.Minute)
+			wantRoute(t, successor, c.want)
+			noFaults(t, successor)
+		})
+	}
+}
+
+func TestCutOffReplicaMustAnswerOnlyWithKnownOnly(t *testing.T) {
+	const short, long = 5 * time.Second, time.Minute
+	for name, c := range map[string]struct {
+		knownOnly, outlived bool
+		answer              rmrapp.Answer
+		cut                 time.Duration
+		want                string
+	}{
+		"it answers":         {knownOnly: true, outlived: true, cut: long, want: "c:1"},
+		"mute":               {knownOnly: true, outlived: true, answer: rmrapp.Silent, cut: long, want: "a:1"},
+		"mute, short cut":    {knownOnly: true, outlived: true, answer: rmrapp.Silent, cut: short, want: "c:1"},
+		"mute, not outlived": {knownOnly: true, answer: rmrapp.Silent, cut: long, want: "c:1"},
+		"mute, by default":   {outlived: true, answer: rmrapp.Silent, cut: long, want: "c:1"},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g := newFakeNode(t)
+			g.load(t, "mse|100|-1|a:1")
+			m := serve(t, g, func(cfg *Config) { cfg.KnownOnly = c.knownOnly }, resolving("kpi", "10.0.0.2"))
+			older, heal := vanishReplica(t, g, m)
+			older.SetAnswer(c.answer)
+			if c.outlived {
+				g.load(t, "mse|100|-1|b:1")
+			}
+			time.Sleep(c.cut)
+
+			heal()
+			time.Sleep(time.Minute)
+			g.load(t, "mse|100|-1|c:1")
+			time.Sleep(time.Minute)
+			wantRoute(t, older, c.want)
+		})
+	}
+}

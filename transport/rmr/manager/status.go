@@ -103,6 +103,11 @@ func (m *Manager) isOutlived(v *fsm.View, a fsm.App) bool {
 	if d := m.driver(a.Name); d != nil && d.status.Load().siblingAnswers {
 		return true
 	}
+	return hasNewerReplica(v, a)
+}
+
+// hasNewerReplica reports whether another replica of an app has acknowledged a newer table.
+func hasNewerReplica(v *fsm.View, a fsm.App) bool {
 	return slices.ContainsFunc(v.Replicas(a.Endpoint()), func(other fsm.App) bool { return other.Acked > a.Acked })
 }
 
