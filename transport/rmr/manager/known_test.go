@@ -32,3 +32,65 @@ func TestReturnedXAppWithAForgottenSubscriptionIsNamedUntilItRegisters(t *testin
 		wantWarning(t, m, "")
 	})
 }
+
+func knownOnly(cfg *Config) { cfg.KnownOnly = true }
+
+// cutOffReplica cuts off the older of two replicas of a known app, and returns it with a function that ends the cut.
+func cutOffReplica(t *testing.T, g *fakeNode, m *testManager) (*rmrapp.App, func()) {
+	g.must(t, addE2T("kpi:4560"))
+	older := startServed(t, m.address, onHost(t, "kpi", "10.0.0.1"))
+	startServed(t, m.address, onHost(t, "kpi", "10.0.0.2"))
+
+	heal := memnet.Of(t).Blackhole(older.ControlAddress())
+	older.DropConnections()
+	return older, heal
+}
+
+func TestKnownOnlySparesASeedFileAtAVanishedReplicasAddress(t *testing.T) {
+	for name, restarts := range map[string]bool{"the node runs": false, "the node restarts": true} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g := newFakeNode(t)
+			g.load(t, "mse|100|-1|a:1")
+			m := serve(t, g, knownOnly)
+			older, heal := cutOffReplica(t, g, m)
+			older.Close()
+			g.load(t, "mse|100|-1|b:1")
+			time.Sleep(30 * time.Second)
+
+			successor := start(t, m.address, onHost(t, "rc", "10.0.0.1"), seeded)
+			heal()
+			if restarts {
+				m.halt()
+				m = serve(t, g, knownOnly)
+			}
+			time.Sleep(time.Minute)
+			wantRoute(t, successor, "seed:1")
+			wantStates(t, m, "kpi:4560 current")
+		})
+	}
+}
+
+func TestKnownOnlyKeepsAReplicaThatIsNotBothSilentAndOutlived(t *testing.T) {
+	for name, c := range map[string]struct {
+		outlived bool
+		cut      time.Duration
+	}{
+		"short cut": {outlived: true, cut: 5 * time.Second},
+		"no change": {cut: time.Minute},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g := newFakeNode(t)
+			g.load(t, "mse|100|-1|a:1")
+			older, heal := cutOffReplica(t, g, serve(t, g, knownOnly))
+			if c.outlived {
+				g.load(t, "mse|100|-1|b:1")
+			}
+			time.Sleep(c.cut)
+
+			heal()
+			time.Sleep(time.Minute)
+			g.load(t, "mse|100|-1|c:1")
+			routed(t, older, 100, "c:1")
+		})
+	}
+}

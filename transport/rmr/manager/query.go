@@ -2,11 +2,8 @@ package manager
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
-
-	"floe/fsm"
 )
 
 // This file asks the peer of a dial who it is, before a table overwrites the one that it has.
@@ -27,12 +24,7 @@ const (
 	// maxQueriedRoutes is the largest table whose apps are queried. A query is an update, for which libraries before 4.4.6
 	// list their routes in an array of this size, without a check. They crash on a larger table.
 	maxQueriedRoutes = 2048
-	// replicaSilence is how long an outlived replica may be unreachable before it has to answer; see needsAnswer. It
-	// spares the replicas that cannot answer during a short cut.
-	replicaSilence = 15 * time.Second
 )
-
-var errUnidentified = errors.New("a process that does not identify itself has its address")
 
 // queryState schedules the queries on a dialed connection. With the zero value, tables need not wait.
 type queryState struct {
@@ -40,13 +32,11 @@ type queryState struct {
 	next     time.Time // when the last one counts as unanswered
 	checking bool      // a checkRunning action has started
 	running  bool      // it has succeeded
-	required bool      // without an answer, the peer gets no table
 }
 
 // planQueries returns the schedule for a new connection to address.
 func (s *session) planQueries(in *inputs, address string) queryState {
 	wait := answerTime
-	required := false
 	_, failedBefore := s.dialer.vacated[address]
 	switch {
 	case s.listenOnly: // it is whoever has the address
@@ -57,30 +47,10 @@ func (s *session) planQueries(in *inputs, address string) queryState {
 		wait = 0
 	case failedBefore && !s.expectsOther(in.view, address):
 		wait = newcomerTime
-		required = s.needsAnswer(in, address)
 	case in.view.Routes.MapOnly: // no app of this cluster answers, so each failover would take the whole time
 		wait = queryInterval
 	}
-	return queryState{left: int(wait / queryInterval), required: required}
-}
-
-// needsAnswer reports whether the process at a replica's IP address must show that it does not run on a seed file, which
-// KnownOnly protects. Each rolling deployment can leave such an address behind.
-func (s *session) needsAnswer(in *inputs, address string) bool {
-	if !s.cfg.KnownOnly || hasHostName(address) || in.view.Routes.MapOnly {
-		return false
-	}
-	return in.now.Sub(s.lastSeen) >= replicaSilence && hasNewerReplica(in.view, in.app)
-}
-
-// leaveUnidentified forgets the app, because the process at its address has not given a required answer.
-func (s *session) leaveUnidentified(in *inputs) {
-	address := s.conn.address
-	s.release()
-	s.onDialFailure(in, address, errUnidentified)
-
-	op := fsm.ForgetApps{Apps: []fsm.AppRef{refOf(in.app)}, Reason: errUnidentified.Error()}
-	s.emit(forgetApp{op, in.presentSince})
+	return queryState{left: int(wait / queryInterval)}
 }
 
 // awaitAnswer sends a query if one is due, and returns how long the connection's first table must still wait.
@@ -88,10 +58,6 @@ func (s *session) awaitAnswer(in *inputs) time.Duration {
 	q := &s.conn.query
 	if in.now.Before(q.next) {
 		return q.next.Sub(in.now)
-	}
-	if q.left == 0 && q.required {
-		s.leaveUnidentified(in)
-		return firstRedial
 	}
 	if q.left == 0 {
 		s.status.connected = true
