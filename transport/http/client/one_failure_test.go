@@ -15,6 +15,7 @@ import (
 	"floe/cluster"
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 	"floe/transport/native"
@@ -104,6 +105,7 @@ func TestCallsSurviveOneFailedMachine(t *testing.T) {
 
 // The client has two addresses. One node drains, and the other fails. Each event arrives once, and only the first waits.
 func TestEventsSurviveADrainingAndAFailedMachine(t *testing.T) {
+	needs.Time(t)
 	random := rand.New(rand.NewPCG(1, 1))
 	for range *failureRounds {
 		for _, way := range slices.Sorted(maps.Keys(waysToPublish)) {

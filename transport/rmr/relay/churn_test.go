@@ -13,6 +13,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 	"floe/transport/http"
 	"floe/transport/http/api"
@@ -62,6 +63,7 @@ func (p *process) renumbered() bool { return p.host.ip != p.firstIP }
 // before, its messages must arrive where its own cluster's state says. A seed fixes the draws, but not the order of
 // goroutines, so a failure prints its steps.
 func TestReusedAddresses(t *testing.T) {
+	needs.Time(t)
 	for seed := *firstSeed; seed < *firstSeed+*simulations; seed++ {
 		memnet.Run(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := newChurn(t, seed)
