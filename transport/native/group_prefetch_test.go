@@ -114,6 +114,7 @@ func TestRepeatsAndNewEventsDoNotStarveEachOther(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			for range workers {
 				c.work(0, "orders", acksAfter(time.Second))
+				time.Sleep(time.Millisecond) // or else the order of goroutines decides which worker gets a free place
 			}
 			time.Sleep(10*time.Second + time.Second/2)
 			c.wantCounts(10*workers, 0)
