@@ -114,7 +114,7 @@ func (n *namespace) release(dead *machine) {
 	n.must("wait", "--for=condition=Ready=Unknown", "node/"+dead.name, "--timeout=3m")
 	page := n.page("Release a dead machine")
 	page.exports += "MACHINE=" + dead.name + "\n"
-	page.run("kubectl taint", "delete pod", "while kubectl get pod")
+	page.run("kubectl taint", "delete pod", "kubectl get pod")
 }
 
 // recoverFrom follows the page's recovery, and orders the survivors by their previews.
