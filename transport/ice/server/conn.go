@@ -33,8 +33,10 @@ type conn struct {
 	addr     netip.Addr
 	number   uint64
 	opened   time.Time
-	closing  atomic.Bool
 	held     atomic.Bool // see Config.Hold
+
+	closing   atomic.Bool
+	closeOnce sync.Once
 
 	in        input
 	request   Request
@@ -181,10 +183,13 @@ func (c *conn) open() error {
 	return c.write(proto.AppendValidate(nil))
 }
 
-// close starts a graceful close and returns immediately.
+// close starts a graceful close and returns immediately. It interrupts the reader only once, because a later interruption
+// would end the wait for the events in transit.
 func (c *conn) close() {
-	c.closing.Store(true)
-	c.socket.SetReadDeadline(time.Unix(1, 0))
+	c.closeOnce.Do(func() {
+		c.closing.Store(true)
+		c.socket.SetReadDeadline(time.Unix(1, 0))
+	})
 }
 
 // read handles messages until the connection closes.

@@ -10,6 +10,7 @@ import (
 // closeGracefully follows Ice's close sequence: it completes the requests in flight, sends CloseConnection, and waits
 // for the client to close.
 func (c *conn) closeGracefully(ctx context.Context) {
+	c.close() // waits until the first call has interrupted the reader
 	c.tasks.Wait()
 	if err := c.write(proto.AppendClose(nil)); err != nil {
 		return

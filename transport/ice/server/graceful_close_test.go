@@ -73,6 +73,34 @@ func TestNoOnewayIsLostAtDrain(t *testing.T) {
 	}
 }
 
+// A node that leaves first drains, and then shuts down.
+func TestOnewayInTransitIsExecutedAfterASecondClose(t *testing.T) {
+	for name, again := range map[string]func(*Server){
+		"drain":    func(s *Server) { s.Drain(true) },
+		"shutdown": func(s *Server) { _ = s.Shutdown(context.Background()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
+				h := start(t, Config{}, Transport{})
+				p := h.dial(t)
+				h.Drain(true)
+				p.want(proto.MessageCloseConnection)
+				time.Sleep(time.Millisecond)
+
+				go again(h.Server)
+				time.Sleep(time.Millisecond)
+				_, _ = p.Write(call(0, "sink", "x", 0, nil))
+				time.Sleep(time.Millisecond)
+
+				if got := h.objects.sink.events.Load(); got != 1 {
+					t.Errorf("%d events executed, want 1", got)
+				}
+				p.Close()
+			})
+		})
+	}
+}
+
 func TestShutdownAbortsRequestsAtDeadline(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
