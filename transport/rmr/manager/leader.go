@@ -210,7 +210,11 @@ func (t *leaseTracker) plan(v *fsm.View, now time.Time, regular, leaderOwn time.
 		}
 	}
 	for _, node := range v.Distribution.Out {
-		if t.firstSeen[node].IsZero() || !dead(node) && now.Sub(t.renewedAt[node]) <= regular {
+		// Tables are built from the member records, so a removed node keeps its mark until its record is gone too.
+		_, recorded := v.Member(node)
+		gone := t.firstSeen[node].IsZero() && !recorded
+		back := !dead(node) && now.Sub(t.renewedAt[node]) <= regular
+		if gone || back {
 			op.In = append(op.In, node)
 		}
 	}

@@ -36,7 +36,7 @@ func TestPlanMarksExpiredNodesOutAndMovesTheirApps(t *testing.T) {
 	now := time.Now()
 	v := &fsm.View{
 		Servers: []fsm.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}},
-		Members: []fsm.Member{{ID: "n1", Addresses: map[string][]string{Listener: {"n1:4561"}}}, {ID: "n2", Addresses: map[string][]string{Listener: {"n2:4561"}}}, {ID: "n3"}},
+		Members: []fsm.Member{{ID: "n1", Addresses: map[string][]string{Listener: {"n1:4561"}}}, {ID: "n2", Addresses: map[string][]string{Listener: {"n2:4561"}}}, {ID: "n3"}, {ID: "n4"}},
 		Apps:    []fsm.App{{Name: "a", Node: "n1", Serial: 1}, {Name: "b", Node: "n3", Serial: 2}, {Name: "c", Node: "gone", Serial: 3}},
 	}
 	const limit = 10 * time.Second
@@ -55,6 +55,7 @@ func TestPlanMarksExpiredNodesOutAndMovesTheirApps(t *testing.T) {
 		"a new leader":            {limit, map[string]time.Duration{}, nil, "", "out [] in []"},
 		"a new leader has waited": {limit + 1, map[string]time.Duration{"n2": 1}, nil, "", "out [n1 n3] in [] a>n2 b>n2 c>n2"},
 		"back":                    {time.Hour, map[string]time.Duration{"n1": 1, "n2": 1, "n3": 1}, []string{"n1", "zz"}, "", "out [] in [n1 zz] c>n2"},
+		"removed, with a record":  {time.Hour, map[string]time.Duration{"n1": 1, "n2": 1, "n3": 1}, []string{"n4"}, "", "out [] in [] c>n2"},
 		"still out":               {time.Hour, map[string]time.Duration{"n1": limit + 1, "n2": 1, "n3": 1}, []string{"n1"}, "", "out [] in [] a>n2 c>n2"},
 		"no leader":               {0, map[string]time.Duration{}, nil, "", "out [] in []"},
 		"resigned":                {time.Second, map[string]time.Duration{"n1": 1, "n2": 1, "n3": 1}, nil, "n1", "out [n1] in [] a>n2"},

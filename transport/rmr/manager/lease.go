@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -188,7 +187,7 @@ func extraLease(v *fsm.View, node string) time.Duration {
 
 // extraWait returns how much longer than usual the leader waits before it considers a node's lease expired.
 func extraWait(v *fsm.View, node string) time.Duration {
-	if len(v.Servers) > largeCluster/2 && !slices.Contains(v.Servers, fsm.Server{ID: node, Voter: true}) {
+	if len(v.Servers) > largeCluster/2 && !isVoter(v, node) {
 		return withMargin(longerLease)
 	}
 	return 0

@@ -16,9 +16,15 @@ const maxShared = 32
 // nonVoter reports whether a node is in the Raft configuration without a vote.
 func nonVoter(v *fsm.View, node string) bool { return slices.Contains(v.Servers, fsm.Server{ID: node}) }
 
+// isVoter reports whether a node is in the Raft configuration with a vote. While a node is being removed, it still has a
+// member record, but is neither a voter nor a non-voter.
+func isVoter(v *fsm.View, node string) bool {
+	return slices.Contains(v.Servers, fsm.Server{ID: node, Voter: true})
+}
+
 // preferVoters returns the voters among nodes, or all nodes if none votes.
 func preferVoters(v *fsm.View, nodes []string) []string {
-	voters := slices.DeleteFunc(slices.Clone(nodes), func(id string) bool { return nonVoter(v, id) })
+	voters := slices.DeleteFunc(slices.Clone(nodes), func(id string) bool { return !isVoter(v, id) })
 	if len(voters) > 0 {
 		return voters
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
@@ -178,4 +180,32 @@ func TestConnectedSessionIsWokenByTablesAndNodesButNotByOtherApps(t *testing.T) 
 			}
 		}
 	})
+}
+
+// A removal takes two commits: the Raft configuration, and then the member record.
+func TestTablesNameNoNodeThatIsBeingRemoved(t *testing.T) {
+	member := func(id string) fsm.Member {
+		return fsm.Member{ID: id, Addresses: map[string][]string{relayListener: {id + ":4560"}, topicListener: {id + ":4563"}}}
+	}
+	for name, test := range map[string]struct {
+		servers []fsm.Server
+		want    []string
+	}{
+		"n3 votes":           {[]fsm.Server{{ID: "n1", Voter: true}, {ID: "n2", Voter: true}, {ID: "n3", Voter: true}}, []string{"n2", "n1", "n3"}},
+		"n3 has no vote":     {[]fsm.Server{{ID: "n1", Voter: true}, {ID: "n2", Voter: true}, {ID: "n3"}}, []string{"n2", "n1"}},
+		"n3 has left Raft":   {[]fsm.Server{{ID: "n1", Voter: true}, {ID: "n2", Voter: true}}, []string{"n2", "n1"}},
+		"no listener's vote": {[]fsm.Server{{ID: "n0", Voter: true}, {ID: "n1"}, {ID: "n3"}}, []string{"n2", "n1", "n3"}},
+	} {
+		v := &fsm.View{Servers: test.servers, Members: []fsm.Member{member("n1"), member("n2"), member("n3")}}
+		var relays, topics []string
+		for _, id := range test.want {
+			relays = append(relays, id+":4560")
+			topics = append(topics, id+":4563")
+		}
+
+		w := newRewriter(v, "n2")
+		if diff := cmp.Diff([][]string{relays, topics}, [][]string{w.relays, w.topics}); diff != "" {
+			t.Errorf("%s: (-want +got)\n%s", name, diff)
+		}
+	}
 }
