@@ -89,5 +89,5 @@ func (n *Native) pathTo(o *outlet) (answers, stalled bool) {
 		n.notifyChanged()
 	}
 	in := n.inlets[o.node]
-	return in != nil && in.acked > 0, in.isStalled() || o.stall.active.Load()
+	return in != nil && in.acked > 0 && !in.former, in.isStalled() || o.stall.active.Load()
 }

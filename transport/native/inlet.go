@@ -40,6 +40,9 @@ type inlet struct {
 	established time.Time // when the latest stream was first acknowledged
 	breach      *breach   // nil unless a stream has ended and the next is not yet established
 	judging     sync.WaitGroup
+
+	// former is set once the other node is no longer a member. The open stream is then its last; see departure.go.
+	former bool
 }
 
 // Run keeps a stream open to every other node while there are subscribers. When ctx is done, it closes the streams and
@@ -92,28 +95,33 @@ func (n *Native) addInlets() {
 // reconcile starts the inlets that are needed and stops the others. n.mu must be held.
 func (n *Native) reconcile(ctx context.Context, wg *sync.WaitGroup) {
 	n.notifyDestroyed()
-	n.addInlets()
+
 	v := n.config.Group.View()
-	for o := range n.outlets {
-		if _, member := v.Member(o.node); !member {
-			o.stall.abandon()
-		}
-	}
-	for id, in := range n.inlets {
-		_, member := v.Member(id)
+	n.followCluster(v)
+	n.followMembers(v)
+	n.addInlets()
+
+	for _, in := range n.inlets {
 		switch {
-		case !member || !n.needsInlets() && in.acked >= n.seq:
-			if in.cancel != nil {
-				in.cancel()
-			}
-			delete(n.inlets, id)
-			n.stopWaiting()
+		case !n.needsInlets() && in.acked >= n.seq:
+			n.stopInlet(in)
 		case in.cancel == nil:
 			var inletCtx context.Context
 			inletCtx, in.cancel = context.WithCancel(ctx)
 			wg.Go(func() { n.runInlet(inletCtx, in) })
 		}
 	}
+}
+
+// stopInlet closes an inlet's stream, and removes the inlet unless it has been replaced. n.mu must be held.
+func (n *Native) stopInlet(in *inlet) {
+	if in.cancel != nil {
+		in.cancel()
+	}
+	if n.inlets[in.node] == in {
+		delete(n.inlets, in.node)
+	}
+	n.stopWaiting()
 }
 
 // pruneInterval is the minimum time between two calls of pruneTallies.
@@ -173,10 +181,16 @@ func (n *Native) runInlet(ctx context.Context, in *inlet) {
 	}
 }
 
-// streamLost records that a stream failed. If it had been established, subscribers are notified of the gap.
+// streamLost records that a stream failed. If it had been established, subscribers are notified of the gap. The end of
+// a former member's stream is expected, and stops the inlet.
 func (n *Native) streamLost(in *inlet, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if in.former {
+		n.stopInlet(in)
+		return
+	}
+
 	if in.acked > 0 && n.mayMissEvents() {
 		n.noteBreach(in, err)
 	}

@@ -49,8 +49,8 @@ type waiters struct {
 	timer *time.Timer // expires no later than the oldest waiter; nil if there is none
 }
 
-// settled returns the latest interest that node, or every node if node is "", has acknowledged. A failing node counts
-// as having acknowledged everything. n.mu must be held.
+// settled returns the latest interest that node, or every node if node is "", has acknowledged. A failing node or a
+// former member counts as having acknowledged everything. n.mu must be held.
 func (n *Native) settled(node string) uint64 {
 	if node != "" {
 		return n.inlets[node].settled()
@@ -63,7 +63,7 @@ func (n *Native) settled(node string) uint64 {
 }
 
 func (in *inlet) settled() uint64 {
-	if in == nil || in.failing {
+	if in == nil || in.failing || in.former {
 		return math.MaxUint64
 	}
 	return in.acked
