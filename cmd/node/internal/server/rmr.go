@@ -163,11 +163,16 @@ func (n *Node) serveRMR(serve func(func() error)) {
 	}
 }
 
-// stopRMR stops the route manager first, so that tables stop naming this node, and then drains the work in flight.
+// stopRMR stops the route manager first, so that tables stop naming this node. The relay serves the senders until they
+// have moved, and then drains the work in flight.
 func (n *Node) stopRMR(ctx context.Context) {
 	n.manager.Shutdown(ctx)
 	if err := n.nbi.Shutdown(ctx); err != nil {
 		n.log.Warn("nbi shutdown timed out", "error", err)
+	}
+
+	if hasOtherNodes(n.cluster.View(), n.cluster.ID()) {
+		awaitSenders(ctx, n.relay.Stats)
 	}
 	if err := n.relay.Shutdown(ctx); err != nil {
 		n.log.Warn("messages were still queued", "dropped", n.relay.Stats().Total.Dropped[relay.Stopped], "error", err)

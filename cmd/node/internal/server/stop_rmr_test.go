@@ -1,0 +1,59 @@
+package server
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/virtual"
+	"floe/transport/rmr/relay"
+)
+
+func TestStopWaitsUntilRMRSendersAreSilent(t *testing.T) {
+	const ms = time.Millisecond
+	for name, test := range map[string]struct {
+		connections int
+		sendsFor    time.Duration
+		timeout     time.Duration
+		want        time.Duration
+	}{
+		"no connection":             {timeout: 5 * time.Second},
+		"an idle sender":            {connections: 1, timeout: 5 * time.Second, want: time.Second},
+		"a sender that moves":       {connections: 1, sendsFor: 600 * ms, timeout: 5 * time.Second, want: 1600 * ms},
+		"a sender that cannot move": {connections: 1, sendsFor: time.Hour, timeout: time.Minute, want: 3 * time.Second},
+		"a short timeout":           {connections: 1, sendsFor: time.Hour, timeout: 900 * ms, want: 600 * ms},
+	} {
+		virtual.Test(t, func(t *testing.T) {
+			begun := time.Now()
+			stats := func() relay.Stats {
+				sent := uint64(min(time.Since(begun), test.sendsFor) / (300 * ms))
+				busy := relay.ListenerStats{Connections: test.connections, Received: 7 + sent}
+				return relay.Stats{Listeners: []relay.ListenerStats{{}, busy, {}}}
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), test.timeout)
+			defer cancel()
+
+			awaitSenders(ctx, stats)
+			if took := time.Since(begun); took != test.want {
+				t.Errorf("%s: waited %s, want %s", name, took, test.want)
+			}
+		})
+	}
+}
+
+func TestOnlyASingleNodeHasNoOtherNodes(t *testing.T) {
+	for name, test := range map[string]struct {
+		servers []fsm.Server
+		want    bool
+	}{
+		"outside":         {},
+		"a single node":   {servers: []fsm.Server{{ID: "n1"}}},
+		"a member":        {[]fsm.Server{{ID: "n1"}, {ID: "n2"}}, true},
+		"a former member": {[]fsm.Server{{ID: "n2"}}, true},
+	} {
+		if got := hasOtherNodes(&fsm.View{Servers: test.servers}, "n1"); got != test.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
