@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"floe/cluster/wake"
 	"floe/cmd/node/internal/cli/command"
 	"floe/transport/http/api"
 )
@@ -46,12 +48,30 @@ func removeWithHandover(ctx context.Context, s *command.Session, cluster remover
 		done.Handover = &latest
 	}
 	followHandover(ctx, s, done.Handover, cluster.Handover)
+	awaitLateEvents(ctx, cluster, id, done.Handover)
 	if remaining := done.Handover.Remaining; remaining > 0 {
 		return done, fmt.Errorf("node %s is out of the cluster, but has not handed over %s; let it run, and try again, "+
 			"or give them up with floe remove %[1]s --force",
 			id, api.Plural(remaining, "queued event"))
 	}
 	return done, ctx.Err()
+}
+
+// lateEventsTime is how long awaitLateEvents waits. It exceeds the time that RMR senders need to move with --timing wan.
+const lateEventsTime = 8 * time.Second
+
+// awaitLateEvents updates h while a node that has completed its hand-over still has events. A removed node accepts events
+// until its clients have moved, so a report can count a few that are about to be delivered.
+func awaitLateEvents(ctx context.Context, cluster remover, id string, h *api.Handover) {
+	ctx, cancel := context.WithTimeout(ctx, lateEventsTime)
+	defer cancel()
+
+	for h.Remaining > 0 && !h.Failed && h.State != api.HandoverSilent && wake.After(ctx, handoverPoll) {
+		latest, err := cluster.Handover(ctx, id)
+		if err == nil && hasReport(latest) {
+			*h = latest
+		}
+	}
 }
 
 func cannotHandOver(id string) error {

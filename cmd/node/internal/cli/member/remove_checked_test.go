@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest/virtual"
@@ -80,5 +81,45 @@ func TestRemoveWithHandoverWarnsOfAnUnknownBacklogAndSucceeds(t *testing.T) {
 		if warned := strings.Contains(errs.String(), "may hold durable events"); err != nil || warned != want {
 			t.Errorf("role %q: error %v, stderr %q", role, err, errs.String())
 		}
+	}
+}
+
+// busyNode is a departingNode that reports late until the given time, and no events afterwards.
+type busyNode struct {
+	departingNode
+	late  api.Handover
+	until time.Time
+}
+
+func (b *busyNode) Handover(context.Context, string) (api.Handover, error) {
+	if time.Now().Before(b.until) {
+		return b.late, nil
+	}
+	return api.Handover{State: api.HandoverFinished}, nil
+}
+
+func TestRemoveWithHandoverWaitsOnlyForEventsThatArrivedAfterIt(t *testing.T) {
+	for name, test := range map[string]struct {
+		late    api.Handover
+		busyFor time.Duration
+		fails   bool
+		took    time.Duration
+	}{
+		"no events":             {},
+		"its senders move":      {api.Handover{State: api.HandoverFinished, Remaining: 2}, 5 * time.Second, false, 5 * time.Second},
+		"its senders stay":      {api.Handover{State: api.HandoverFinished, Remaining: 2}, time.Hour, true, lateEventsTime},
+		"no member takes them":  {api.Handover{State: api.HandoverFinished, Remaining: 2, Failed: true}, time.Second, true, 0},
+		"it has stopped itself": {api.Handover{State: api.HandoverSilent, Remaining: 2}, time.Second, true, 0},
+	} {
+		virtual.Test(t, func(t *testing.T) {
+			begun := time.Now()
+			node := &busyNode{departingNode{role: "follower"}, test.late, begun.Add(test.busyFor)}
+			s := &command.Session{Process: command.Process{Err: io.Discard}}
+
+			_, err := removeWithHandover(t.Context(), s, node, "n3", false)
+			if took := time.Since(begun); (err != nil) != test.fails || took != test.took {
+				t.Errorf("%s: error %v after %s; want failure %t after %s", name, err, took, test.fails, test.took)
+			}
+		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 )
 
@@ -63,7 +64,10 @@ func TestScaleDownRemovesOnlySurplusReplicasThatCanHandOver(t *testing.T) {
 		"another name":          {shrinkingCluster{members: "b-0 b-1"}, 2, 1, "", "such as a-0"},
 	} {
 		s := &command.Session{Process: command.Process{Err: io.Discard}}
-		_, err := scaleDown(t.Context(), s, &test.cluster, scaling{name: "a", current: test.current, wanted: test.wanted})
+		var err error
+		virtual.Test(t, func(t *testing.T) {
+			_, err = scaleDown(t.Context(), s, &test.cluster, scaling{name: "a", current: test.current, wanted: test.wanted})
+		})
 		removed := strings.Join(test.cluster.removed, " ")
 		if removed != test.removed || !strings.Contains(fmt.Sprint(err), test.err) {
 			t.Errorf("%s: removed %q, error %v; want %q, %s", name, removed, err, test.removed, test.err)
