@@ -12,7 +12,7 @@ import (
 
 // askForVote sends a request for a vote or a pre-vote, and repeats it once if its connection was broken. A follower does
 // not use its connections, so they die unnoticed, and Raft asks each voter only once in an election. The repeat is safe,
-// because a voter gives one candidate the same response throughout a term.
+// because a voter grants its vote to only one candidate in a term.
 func (g *Gate) askForVote(id raft.ServerID, target raft.ServerAddress, send sendFunc) error {
 	if err := g.mayCampaign(); err != nil {
 		return err
