@@ -39,6 +39,17 @@ func (r *Receiver) ailment() ailment {
 	return a
 }
 
+// waitsForMemory reports whether a queue group has workers, and would give them events if it were not for its ration.
+func (r *Receiver) waitsForMemory() bool {
+	if !r.hub.budget.store.Crowded() {
+		return false
+	}
+	group := r.groupReport()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.repeatsFillRation(group) && !group.Full && !r.failures.failing()
+}
+
 func (h *Hub) ailments() (all []ailment) {
 	if h.failing.Load() == 0 && len(h.group.View().Policies) == 0 {
 		return nil
@@ -49,6 +60,9 @@ func (h *Hub) ailments() (all []ailment) {
 		}
 		if a := r.ailment(); a.condition != healthy {
 			all = append(all, a)
+		}
+		if r.waitsForMemory() { // the remedy differs, so it does not replace another ailment
+			all = append(all, ailment{Receiver: r, condition: rationed})
 		}
 	}
 	return all

@@ -72,6 +72,9 @@ func (a ailment) describeGroup() string {
 		return who + " has workers that do not acknowledge its events; check that they call Ack, and InProgress during long work"
 	case absent:
 		return who + " has no worker on a reachable node; its events wait until one connects, or until you remove it with floe group remove"
+	case rationed:
+		return who + " gets no new events before its deferred or failed ones are done, because unacknowledged events fill this node's " +
+			"queue memory; give the groups with slow workers a --prefetch, or raise --queue-memory"
 	}
 	what := "an event"
 	if a.blocked {

@@ -173,6 +173,7 @@ func (r *Receiver) logRecovery() {
 func (r *Receiver) settle() {
 	r.act(r.failures.settle())
 	r.review()
+	r.endRationWait()
 }
 
 func (r *Receiver) review() {

@@ -35,6 +35,7 @@ type groupCluster struct {
 type groupNode struct {
 	*Native
 	hub    *delivery.Hub
+	queues *delivery.Budget // of the hub
 	stalls stalls
 	sender atomic.Pointer[groupSender] // the latest
 }
@@ -48,6 +49,10 @@ func (n *groupNode) Subscriber(r *delivery.Receiver, t *topics.Topic, s *topics.
 func (*groupNode) Link(*delivery.Receiver, *topics.Topic, *topics.Link) delivery.Sender { return nil }
 
 func startGroupCluster(t *testing.T, nodes int, retry time.Duration) *groupCluster {
+	return startGroupClusterWithMemory(t, nodes, retry, delivery.DefaultMemory)
+}
+
+func startGroupClusterWithMemory(t *testing.T, nodes int, retry time.Duration, memory int64) *groupCluster {
 	g := newGroup(t, "orders")
 	g.do(t, fsm.RaiseVersion{Version: fsm.Version10})
 	g.do(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "orders", Durable: true, Keep: time.Second, Retry: retry}})
@@ -55,11 +60,12 @@ func startGroupCluster(t *testing.T, nodes int, retry time.Duration) *groupClust
 	c := &groupCluster{net: newNet(t, g), received: map[string]int{}, acked: map[string]bool{}, setAside: map[string]bool{}, ackedAt: map[string]time.Time{}}
 	for i := range nodes {
 		n := new(groupNode)
-		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30, Sync: time.Second})
+		budget := delivery.NewBudget(delivery.BudgetConfig{Memory: memory, SpoolDir: t.TempDir(), SpoolBytes: 1 << 30, Sync: time.Second})
 		if err := budget.Open(); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(budget.Close)
+		n.queues = budget
 		n.hub = delivery.New(delivery.Config{Group: g, Opener: n, Budget: budget, Record: c.record,
 			Ping:    func(context.Context, []byte) *delivery.Failure { panic("a group has no proxy") },
 			Workers: func(topic, group string) int { return n.Workers(topic, group) }})

@@ -78,6 +78,9 @@ func (s *Store) requestRead(c *Cursor) {
 }
 
 func (s *Store) readStep() time.Duration {
+	if s.over(highMark) {
+		s.survey() // for Crowded: the keeper may be waiting for the disk, and reads from the page cache are fast
+	}
 	for _, c := range s.toRead.take() {
 		if !s.reader.isStopped() {
 			s.readFor(c)
