@@ -107,6 +107,15 @@ func testRevokedName(t *testing.T, commonName string) {
 		n.must(principal{cert: id}, "create", id)
 	}
 
+	// A node learns of a peer's new certificate only in a handshake, and the old connections may still be open. A first
+	// subscription opens a new one.
+	sub, publisher := n1.nats(root).subscribe("a", ""), n2.nats(root)
+	floetest.Eventually(t, floetest.Patience, func() error {
+		publisher.publish("a")
+		_, err := sub.NextMsg(time.Millisecond)
+		return err
+	})
+
 	n2.Kill()
 	for _, n := range []*site{n1, n3} {
 		n.awaitOutput(root, 1, "node n2 does not respond", "cert", "revoke", current.Principal)
