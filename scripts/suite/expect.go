@@ -47,6 +47,9 @@ func (r *run) play(ctx context.Context) error {
 		}
 		cues = append(cues, nemesis.Cue{At: e.At, Line: e.Line, Nodes: e.Nodes, Do: begin})
 	}
+	for _, w := range s.Waits {
+		cues = append(cues, nemesis.Cue{At: w.At, Line: w.Line, Do: func([]string, string) { r.await(ctx, w) }})
+	}
 	outcome, err := r.nemesis().Play(ctx, s.Steps, cues, s.End)
 	evaluating.Wait()
 	for i, t := range trials {
@@ -62,6 +65,23 @@ func (r *run) play(ctx context.Context) error {
 	r.runInfo.add(outcome)
 	r.leaveOut(outcome.LeftOut...)
 	return err
+}
+
+// awaitLimit is how long a scenario waits for its nodes to be ready.
+const awaitLimit = 30 * time.Second
+
+// await carries out a wait of the scenario. If the nodes are not ready in time, the run is inconclusive.
+func (r *run) await(ctx context.Context, w scenario.Wait) {
+	ctx, cancel := context.WithTimeout(ctx, awaitLimit)
+	defer cancel()
+
+	err := poll(ctx, "all nodes to be ready members", func() error {
+		return errors.Join(allReady(ctx, r.everyNode()), allVote(ctx, r.nodes))
+	})
+	if err != nil {
+		what := fmt.Sprintf("line %d: %s", w.Line, scenario.AwaitSyntax)
+		r.runInfo.Flaws = append(r.runInfo.Flaws, check.Omission{What: what, Reason: err.Error()})
+	}
 }
 
 // trial is an expectation that is being evaluated.

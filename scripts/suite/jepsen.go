@@ -121,7 +121,7 @@ var numberedReportFile = regexp.MustCompile(`^([nw][0-9]+\.log|history-.*\.html)
 // isReportFile reports whether a run writes a file of that name. The directory may hold files of the user too.
 func isReportFile(name string) bool {
 	return numberedReportFile.MatchString(name) || slices.Contains([]string{historyFile, sentFile, gotFile, messageFile,
-		backlogFile, natsFile, programFile, pathFile, linkSentFile, linkGotFile, durableFile, steeringFile,
+		backlogFile, natsFile, relayFile, programFile, pathFile, linkSentFile, linkGotFile, durableFile, steeringFile,
 		runInfoFile, logFile, "report.html", "report.json"}, name)
 }
 

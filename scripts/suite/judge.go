@@ -234,6 +234,9 @@ func judgeDelivery(p *report.Page, f runInfo, ops []history.Op, notes []history.
 	if f.Workload.has("nats") {
 		errs = append(errs, judgeNATS(p, f, notes, dir))
 	}
+	if f.Workload.has(relay) {
+		errs = append(errs, judgeRelay(p, f, dir))
+	}
 	return errors.Join(errs...)
 }
 
@@ -333,7 +336,7 @@ func eventResult(f runInfo, dir string) (check.EventResult, error) {
 	if err != nil {
 		return check.EventResult{}, err
 	}
-	run := check.EventRun{Links: workload.EventLinks, Subscribers: f.Subscribers, Sent: sent, Faults: f.Faults,
+	run := check.EventRun{Links: workload.EventLinks, Subscribers: f.Subscribers, Sent: sent, Faults: f.markedFaults(),
 		QuietFrom: f.QuietFrom}
 	result := check.Events(run, func(deliver func(check.EventDelivery)) { err = history.Scan(filepath.Join(dir, gotFile), deliver) })
 	return result, err
@@ -353,7 +356,7 @@ func judgeBacklogs(p *report.Page, f runInfo, ops []history.Op, notes []history.
 			p.CountEvents(r.Last-r.First+1, r.Kind == check.Accepted)
 		}
 	}
-	p.AddEventVerdicts(check.Backlogs(check.BacklogRun{Records: records, Ops: ops, Faults: f.Faults,
+	p.AddEventVerdicts(check.Backlogs(check.BacklogRun{Records: records, Ops: ops, Faults: f.markedFaults(),
 		Subscribers: workload.BacklogSubscribers, OtherRelease: f.Versions[otherRelease] != ""})...)
 	return nil
 }
@@ -380,7 +383,7 @@ func judgeNATS(p *report.Page, f runInfo, notes []history.Event, dir string) err
 // natsRun reads the records of the nats workload, which may still be growing.
 func natsRun(f runInfo, dir string) (check.NATSRun, error) {
 	records, err := history.Lines[check.NATSRecord](filepath.Join(dir, natsFile))
-	return check.NATSRun{Records: records, Nodes: f.servingNodes(), Faults: f.Faults, QuietFrom: f.QuietFrom}, err
+	return check.NATSRun{Records: records, Nodes: f.servingNodes(), Faults: f.markedFaults(), QuietFrom: f.QuietFrom}, err
 }
 
 // servingNodes returns the nodes that must serve at the end of the run.

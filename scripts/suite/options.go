@@ -31,10 +31,11 @@ func jepsenHelp() string {
 
 Flags:
   --workload NAME,...|all   ` + strings.Join(allWorkloads, ", ") + `;
-                            all omits durable; federation, which adds a second cluster; procedures and
+                            all omits durable; relay; federation, which adds a second cluster; procedures and
                             linked-procedures, which the steps from deploy to throw need; and paths, for hide and nonames
   --nemesis KIND,...|all    ` + wrapKinds() + `
   --time 120s, --seed N     the length and the seed of a random run
+  --rate N                  messages a second for each node in the workloads nats and relay; events sends half as many
   --report DIR              where the report goes (out/jepsen)
   --plan                    check the arguments, print the faults and exit
 For a new cluster:
@@ -43,7 +44,7 @@ For a new cluster:
   --node-flag FLAG          a flag of floe start for every node, such as --node-flag=--timing=wan; may be repeated
   --tls                     use certificates, a gossip key, an access token and join tokens
   --balancer                with the workload federation: east reaches west only through a load balancer; needs root
-  --round-trip TIME         with two clusters: the distance between them, such as 80ms; needs root
+  --round-trip TIME         the distance between the nodes, or with two clusters between those, such as 80ms; needs root
   --far-binary PATH         with the workload federation: another release, which west runs throughout
   --other-binary PATH       an older release that the voters start on; mixed upgrades them
 With --addr:
@@ -54,7 +55,8 @@ With --addr:
 A step of a scenario is "TIME VERB [for TIME]". A node is n1, leader, follower or all. * needs root.
 With two clusters, w1 to w3 are the far nodes, and a SITE is east or west.
 ` + nemesis.Help(func(nemesis.Mode) bool { return true }) + "    " +
-		strings.ReplaceAll(scenario.ExpectationSyntax, ", or ", "\n    ") + "\n\nSee docs/operate/failure-testing.md."
+		strings.ReplaceAll(scenario.ExpectationSyntax, ", or ", "\n    ") + "\n    " + scenario.AwaitSyntax +
+		"\n\nSee docs/operate/failure-testing.md."
 }
 
 // wrapKinds lists the kinds of fault in the second column of the help text.
@@ -78,6 +80,7 @@ type options struct {
 	TLS       bool            `json:"tls,omitempty"`
 	Balancer  bool            `json:"balancer,omitempty"`
 	RoundTrip time.Duration   `json:"round_trip_ns,omitempty"`
+	Rate      int             `json:"rate,omitempty"`
 	Report    string          `json:"-"`
 	Binary    string          `json:"-"`
 	Plan      bool            `json:"-"`
@@ -104,6 +107,9 @@ type options struct {
 
 // minRunTime is the shortest random run that has time for a fault.
 const minRunTime = 20 * time.Second
+
+// maxRate is the limit of --rate.
+const maxRate = 10_000
 
 // labFlags apply only to a new cluster, and userFlags only to that of --addr.
 var (
@@ -138,6 +144,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.StringVar(&o.OtherBinary, "other-binary", "", "")
 	f.StringVar(&o.FarBinary, "far-binary", "", "")
 	f.DurationVar(&o.RoundTrip, "round-trip", 0, "")
+	f.IntVar(&o.Rate, "rate", 0, "")
 	f.IntVar(&o.Lab, "lab", 0, "")
 	f.Int64Var(&o.Started, "started", time.Now().UnixNano(), "")
 	o.user.declare(f)
@@ -178,8 +185,10 @@ func parseOptions(args []string) (options, error) {
 		return o, usage(jepsenUsage, "the workload paths cannot be used with another, with --addr, with --tls or with non-voters")
 	case o.Workload.has(paths) && o.file == nil:
 		return o, usage(jepsenUsage, "the workload paths needs --scenario")
-	case o.RoundTrip > 0 && (o.farNames() == nil || o.Balancer):
-		return o, usage(jepsenUsage, "--round-trip needs a workload with two clusters, and no balancer")
+	case o.Workload.has(relay) && (o.Workload.messages() || o.Workload.has(recordsWorkload) || o.external()):
+		return o, usage(jepsenUsage, "the workload relay owns the routes, so it cannot be used with routes, meids, records or --addr")
+	case o.RoundTrip > 0 && o.Balancer:
+		return o, usage(jepsenUsage, "--round-trip cannot be used with a balancer")
 	case o.FarBinary != "" && !linked:
 		return o, usage(jepsenUsage, "--far-binary needs the workload federation")
 	case o.Balancer && !linked:
@@ -242,6 +251,8 @@ func (o *options) checkRanges() error {
 		return fmt.Errorf("non-voters %d: want 0, 1 or 2", o.NonVoters)
 	case o.RoundTrip < 0:
 		return fmt.Errorf("round-trip %s: want a positive time", o.RoundTrip)
+	case o.Rate < 0 || o.Rate > maxRate:
+		return fmt.Errorf("rate %d: want 1 to %d", o.Rate, maxRate)
 	case o.Time < 0:
 		return fmt.Errorf("time %s: want a positive time", o.Time)
 	}
@@ -313,6 +324,9 @@ func (o options) command() string {
 		add("time", o.Time)
 	}
 	add("seed", o.Seed)
+	if o.Rate > 0 {
+		add("rate", o.Rate)
+	}
 	if o.external() {
 		o.user.repeat(add)
 		return strings.Join(words, " ")

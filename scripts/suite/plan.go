@@ -324,6 +324,9 @@ func (o options) scenarioText() string {
 	set("workload", o.Workload)
 	set("seed", o.Seed)
 	set("time", o.Time)
+	if o.Rate > 0 {
+		set("rate", o.Rate)
+	}
 	if o.RoundTrip > 0 {
 		set("round-trip", o.RoundTrip)
 	}

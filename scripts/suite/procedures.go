@@ -95,7 +95,7 @@ func (r *run) finishProcedures(ctx context.Context) {
 // procedureResult reads and checks the records of the programs, which may still be growing.
 func procedureResult(f runInfo, dir string) (check.EventResult, error) {
 	records, err := history.Lines[check.ProgramRecord](filepath.Join(dir, programFile))
-	return check.Procedures(check.ProcedureRun{Records: records, Faults: f.Faults, Sites: f.machines()}), err
+	return check.Procedures(check.ProcedureRun{Records: records, Faults: f.markedFaults(), Sites: f.machines()}), err
 }
 
 // judgeProcedures runs the checks of a run with procedures.

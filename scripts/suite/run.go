@@ -38,8 +38,8 @@ type run struct {
 	got      *history.Log
 	// messages is the log of RMR messages.
 	messages *history.Log
-	// backlogLog, natsLog, durableLog, programLog and pathLog hold the records of those workloads.
-	backlogLog, natsLog, durableLog, programLog, pathLog *history.Log
+	// backlogLog, natsLog, relayLog, durableLog, programLog and pathLog hold the records of those workloads.
+	backlogLog, natsLog, relayLog, durableLog, programLog, pathLog *history.Log
 	// steeringLog holds the events on the topics that change.
 	steeringLog *history.Log
 	// linkSent and linkGot are like sent and got, for the federation workload.
@@ -64,6 +64,7 @@ type run struct {
 	bulk       *workload.Bulk
 	backlogs   *workload.Backlogs
 	nats       *workload.NATS
+	relay      *workload.Relay
 	durable    *workload.Durable
 	probe      *workload.Probe
 	federation *workload.Federation
@@ -90,7 +91,8 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 		name string
 	}{{&r.log, historyFile}, {&r.sent, sentFile}, {&r.got, gotFile}, {&r.messages, messageFile},
 		{&r.backlogLog, backlogFile}, {&r.natsLog, natsFile}, {&r.linkSent, linkSentFile}, {&r.linkGot, linkGotFile},
-		{&r.durableLog, durableFile}, {&r.programLog, programFile}, {&r.pathLog, pathFile}, {&r.steeringLog, steeringFile}} {
+		{&r.durableLog, durableFile}, {&r.programLog, programFile}, {&r.pathLog, pathFile}, {&r.steeringLog, steeringFile},
+		{&r.relayLog, relayFile}} {
 		log, err := history.Create(filepath.Join(o.Report, f.name), start)
 		if err != nil {
 			return nil, err
@@ -114,7 +116,11 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 		}
 	}
 	if o.RoundTrip > 0 {
-		if err := l.SetRoundTrip(o.RoundTrip); err != nil {
+		setRoundTrip := l.SetRoundTrip
+		if o.farNames() == nil {
+			setRoundTrip = l.SetLocalRoundTrip
+		}
+		if err := setRoundTrip(o.RoundTrip); err != nil {
 			return nil, fmt.Errorf("--round-trip: %w", err)
 		}
 	}
@@ -158,6 +164,9 @@ func (r *run) close() error {
 	if r.nats != nil {
 		r.nats.Close()
 	}
+	if r.relay != nil {
+		r.relay.Close()
+	}
 	if r.durable != nil {
 		r.durable.Close()
 	}
@@ -175,7 +184,7 @@ func (r *run) close() error {
 	}
 	return errors.Join(r.log.Close(), r.sent.Close(), r.got.Close(), r.messages.Close(), r.backlogLog.Close(),
 		r.natsLog.Close(), r.linkSent.Close(), r.linkGot.Close(), r.durableLog.Close(), r.programLog.Close(),
-		r.pathLog.Close(), r.steeringLog.Close())
+		r.pathLog.Close(), r.steeringLog.Close(), r.relayLog.Close())
 }
 
 // execute starts the cluster and runs the safety and liveness phases. An error means that the run is invalid and the
@@ -432,6 +441,9 @@ func (r *run) finish(ctx context.Context) error {
 	}
 	if r.nats != nil {
 		r.nats.Settle(ctx, r.natsComplete)
+	}
+	if r.relay != nil {
+		r.relay.Settle(ctx, r.relayComplete)
 	}
 	if r.bursts != nil {
 		r.runInfo.Bursts = r.bursts.Finish()

@@ -26,6 +26,7 @@ const (
 	messageFile  = "messages.jsonl"
 	backlogFile  = "backlogs.jsonl"
 	natsFile     = "nats.jsonl"
+	relayFile    = "relay.jsonl"
 	steeringFile = "steering.jsonl"
 	durableFile  = "durable.jsonl"
 	programFile  = "procedures.jsonl"
@@ -138,6 +139,15 @@ func (f runInfo) save(dir string) error {
 func (f runInfo) replaces() bool {
 	return slices.ContainsFunc([]schedule.Kind{schedule.Churn, schedule.Damage, schedule.Rollback, schedule.Zombie},
 		f.injects) || slices.ContainsFunc(f.Faults, check.Fault.LosesData)
+}
+
+// markedFaults returns the faults with the planned steps marked, for the checks of lost events and messages. Older
+// releases lose some in such steps, so nothing is marked if a node may have run one.
+func (f runInfo) markedFaults() []check.Fault {
+	if f.External || f.Versions[otherRelease] != "" {
+		return f.Faults
+	}
+	return check.MarkPlanned(f.Faults)
 }
 
 // gatherInterval is how often a node's Raft log is copied during the run. A node keeps its log only back to its second

@@ -23,7 +23,7 @@ func judgeSteering(p *report.Page, f runInfo, ops []history.Op, dir string) erro
 	if errors.Is(err, os.ErrNotExist) {
 		return nil // the run of an older release
 	}
-	p.Verdicts = append(p.Verdicts, check.Steering(records, ops, f.Faults))
+	p.Verdicts = append(p.Verdicts, check.Steering(records, ops, f.markedFaults()))
 	return err
 }
 
@@ -31,5 +31,5 @@ func judgeSteering(p *report.Page, f runInfo, ops []history.Op, dir string) erro
 func (r *run) steeringComplete() bool {
 	ops, _, opsErr := history.Read(filepath.Join(r.options.Report, historyFile))
 	records, err := history.Lines[check.SteeredEvent](filepath.Join(r.options.Report, steeringFile))
-	return errors.Join(opsErr, err) == nil && !check.Steering(records, ops, r.runInfo.Faults).IsBroken()
+	return errors.Join(opsErr, err) == nil && !check.Steering(records, ops, r.runInfo.markedFaults()).IsBroken()
 }

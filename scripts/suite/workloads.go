@@ -18,7 +18,7 @@ type workloads []string
 var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk", "backlogs", "nats"}
 
 // specialWorkloads lists the workloads that run only if they are named.
-var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures, paths, recordsWorkload}
+var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures, paths, recordsWorkload, relay}
 
 // scenarioWorkloads is the default for a scenario on a cluster that the suite starts.
 var scenarioWorkloads = workloads{"graph", "routes", "meids", "events", "nats"}
@@ -27,7 +27,7 @@ var scenarioWorkloads = workloads{"graph", "routes", "meids", "events", "nats"}
 var externalWorkloads = workloads{"graph", "events", "nats"}
 
 // eventWorkloads lists the workloads that count their lost deliveries.
-var eventWorkloads = workloads{"events", "bursts", "backlogs", "nats", durable, federation, procedures, linkedProcedures}
+var eventWorkloads = workloads{"events", "bursts", "backlogs", "nats", relay, durable, federation, procedures, linkedProcedures}
 
 // all is the argument that selects allWorkloads.
 const all = "all"
@@ -80,7 +80,8 @@ func (r *run) createWorkloads() {
 		r.graph = &workload.Graph{Log: r.log, Nodes: r.nodes, Seed: seed, Admin: admin}
 	}
 	if chosen.has("events") {
-		r.events = &workload.Events{Log: r.log, Sent: r.sent, Got: r.got, Nodes: r.nodes, Seed: seed}
+		r.events = &workload.Events{Log: r.log, Sent: r.sent, Got: r.got, Nodes: r.nodes, Seed: seed,
+			Rate: r.options.Rate / 2} // each event has about a dozen deliveries
 		r.steering = &workload.Steering{Log: r.log, Records: r.steeringLog, Nodes: r.nodes, Seed: seed, Host: r.clientHost()}
 	}
 	if chosen.messages() {
@@ -107,7 +108,10 @@ func (r *run) createWorkloads() {
 		}
 	}
 	if chosen.has("nats") {
-		r.nats = &workload.NATS{Log: r.log, Records: r.natsLog, Nodes: r.nodes}
+		r.nats = &workload.NATS{Log: r.log, Records: r.natsLog, Nodes: r.nodes, Rate: r.options.Rate}
+	}
+	if chosen.has(relay) {
+		r.relay = &workload.Relay{Log: r.log, Records: r.relayLog, Nodes: r.nodes, Host: r.clientHost(), Rate: r.options.Rate}
 	}
 	if chosen.has(federation) {
 		r.federation = r.newFederation()
@@ -161,6 +165,11 @@ func (r *run) setUp(ctx context.Context) error {
 	}
 	if r.nats != nil {
 		if err := r.nats.Setup(); err != nil {
+			return err
+		}
+	}
+	if r.relay != nil {
+		if err := r.relay.Setup(ctx); err != nil {
 			return err
 		}
 	}
@@ -247,6 +256,9 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 	}
 	if r.nats != nil {
 		all.Go(func() { r.nats.Run(ctx) })
+	}
+	if r.relay != nil {
+		all.Go(func() { r.relay.Run(ctx) })
 	}
 	if r.federation != nil {
 		all.Go(func() { r.federation.Run(ctx) })

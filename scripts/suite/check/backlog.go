@@ -87,7 +87,7 @@ func Backlogs(run BacklogRun) []Verdict {
 	c.draining.summarize(c.drained.backlogs, "%d backlogs of %d events at a crash; the largest loss was %d",
 		c.drained.backlogs, c.drained.events, c.largestLoss)
 	c.draining.Losses = lossesOf("backlogs", c.expected, crashLoss(c.lost.crash, c.crashLimit),
-		c.disks.judge(c.resting), unexplainedLoss(c.lost.unexplained))
+		c.disks.judge(c.resting), unexplainedLoss(c.lost.unexplained), plannedLoss(c.lost.planned))
 	c.once.summarize(c.deliveries, "%d deliveries", c.deliveries)
 	c.handed.summarize(c.moved.backlogs, "%d backlogs of %d events at a departure", c.moved.backlogs, c.moved.events)
 	return []Verdict{*c.resting, *c.draining, *c.once, *c.handed}

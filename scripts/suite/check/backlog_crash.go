@@ -27,7 +27,8 @@ type nodeCrashes struct {
 	crashes []Span
 	// wipes holds the periods in which the node may have lost its spool, or had to drop what is in it.
 	wipes []Span
-	// departures holds the periods in which the node was out of the cluster with its disk intact.
+	// departures holds the periods in which the node was out of the cluster with its disk intact, or stopped in a
+	// planned step.
 	departures []Span
 	// outdated holds the periods in which a process may have run on an earlier data directory.
 	outdated []Span
@@ -46,7 +47,7 @@ func crashesOf(node string, faults []Fault, machine []Span) nodeCrashes {
 		switch {
 		case f.has(LosesSpool):
 			n.wipes = append(n.wipes, span)
-		case f.has(HandsOver):
+		case f.has(HandsOver) || f.Planned:
 			n.departures = append(n.departures, span)
 		case f.has(Down | ExitsByItself):
 			n.crashes = append(n.crashes, span)

@@ -16,6 +16,9 @@ type handover struct {
 	since int64
 }
 
+// isPlannedAs reports whether f is the departure, and a planned step.
+func (h handover) isPlannedAs(f Fault) bool { return f.Planned && f.Start == h.Start }
+
 // maxDrainTime is how long after a hand-over its events may still wait. Each subscriber catches up once a minute.
 const maxDrainTime = 3 * time.Minute
 
@@ -133,7 +136,11 @@ func (c *backlogChecker) checkHandovers(s *backlogSubscriber, faults []Fault) {
 		}
 		c.lost.crash, c.crashLimit = c.lost.crash+min(missing, allowed), c.crashLimit+min(due, allowed)
 		if missing > allowed {
-			c.lost.unexplained += missing - allowed
+			if slices.ContainsFunc(faults, h.isPlannedAs) {
+				c.lost.planned += missing - allowed
+			} else {
+				c.lost.unexplained += missing - allowed
+			}
 			c.handed.addLoss(h.Start, []string{s.name, s.node},
 				"%s never got %d of events %d to %d, which waited on %s when it departed at %.1f s; %d may be lost",
 				s.name, missing, h.first, h.last, s.node, time.Duration(h.Start).Seconds(), allowed)
@@ -169,7 +176,11 @@ func (c *backlogChecker) countWiped(s *backlogSubscriber, h handover, crashed in
 // exposure returns how many events of a hand-over the crashes may have lost while they waited, and whether a node lost
 // its spool then.
 func (s *backlogSubscriber) exposure(h handover, waited Span, faults []Fault) (allowed int, wiped bool) {
-	allowed = inFlight
+	steps, faults := splitPlanned(faults)
+	if s.mayHaveLostCalls(h, steps) {
+		allowed = inFlight
+	}
+
 	for _, f := range faults {
 		span := Span{f.Start, f.End}
 		earlier := f.affects(s.node) && span.overlaps(Span{h.since - int64(time.Second), h.Start})
@@ -179,6 +190,15 @@ func (s *backlogSubscriber) exposure(h handover, waited Span, faults []Fault) (a
 		wiped = wiped || f.has(LosesSpool) && span.overlaps(waited)
 	}
 	return allowed, wiped
+}
+
+// mayHaveLostCalls reports whether a departure may have cost the events in flight. In a planned step, the node waits for
+// their replies, unless the subscriber has stopped.
+func (s *backlogSubscriber) mayHaveLostCalls(h handover, steps []Fault) bool {
+	if !slices.ContainsFunc(steps, h.isPlannedAs) {
+		return true
+	}
+	return slices.ContainsFunc(s.stops, func(stop BacklogRecord) bool { return stop.overlaps(h.Span) })
 }
 
 // spareWipes returns a fault for each time that the members workload deleted the data of its node, which may have

@@ -21,6 +21,8 @@ type Publication struct {
 	Mode string `json:"mode"`
 	// Outcome is OK if the node is known to have accepted the event, Fail if it was never sent, and otherwise Info.
 	Outcome history.Type `json:"t"`
+	// Written is set for a oneway event that the publisher wrote to its connection without an error.
+	Written bool `json:"written,omitempty"`
 	// Start and End are in nanoseconds since the start of the run.
 	Start int64 `json:"ns"`
 	End   int64 `json:"end"`
@@ -110,7 +112,9 @@ func Events(run EventRun, scan func(func(EventDelivery))) EventResult {
 }
 
 type eventChecker struct {
+	// run has only the faults, and steps holds the planned steps.
 	run    EventRun
+	steps  []Fault
 	result EventResult
 	// sent and subscribers hold indexes into run.Sent and run.Subscribers.
 	sent        map[eventID]int
@@ -133,7 +137,10 @@ type delivery struct {
 }
 
 func newEventChecker(run EventRun) *eventChecker {
-	c := &eventChecker{run: run, sent: map[eventID]int{}, subscribers: map[string]int{},
+	steps, faults := splitPlanned(run.Faults)
+	run.Faults = faults
+
+	c := &eventChecker{run: run, steps: steps, sent: map[eventID]int{}, subscribers: map[string]int{},
 		arrivals:     map[stream][]delivery{},
 		once:         newVerdict(EventsOnce),
 		afterFaults:  newVerdict(EventsAfterFaults),
@@ -248,7 +255,7 @@ func (c *eventChecker) checkLosses() {
 	afterFaults, duringFaults, withinNode := 0, 0, 0
 	var lost lossCounts
 	for event, s := range c.run.Sent {
-		if s.Outcome != history.OK {
+		if !c.isAccepted(s) {
 			continue
 		}
 		c.result.Accepted++
@@ -282,7 +289,11 @@ func (c *eventChecker) checkLosses() {
 				c.countExcused(&lost, s, sub)
 				continue
 			}
-			lost.unexplained++
+			if !faultFree && isNearAny(c.steps, Span{s.Start, s.End}) {
+				lost.planned++
+			} else {
+				lost.unexplained++
+			}
 			verdict.addLoss(s.Start, []string{sub.Name, s.Node},
 				"%s on %s never got event %s/%d of %s, cost %d, published %s through %s at %.1f s",
 				sub.Name, sub.Topic, s.Publisher, s.Seq, s.Topic, s.Cost, s.Mode, s.Node, time.Duration(s.Start).Seconds())
@@ -299,10 +310,22 @@ func (c *eventChecker) checkLosses() {
 	crashes := crashLoss(lost.crash, c.crashLimit(&lost))
 	excused := []Loss{crashes, spoolLoss(lost.spool, lost.spoolLimit), connectionLoss(lost)}
 	c.duringFaults.enforce(excused...)
-	c.duringFaults.Losses = lossesOf("events", c.result.Expected, append(excused, unexplainedLoss(lost.unexplained))...)
+	c.duringFaults.Losses = lossesOf("events", c.result.Expected,
+		append(excused, plannedLoss(lost.planned), unexplainedLoss(lost.unexplained))...)
 	c.afterFaults.summarize(afterFaults, "%d deliveries expected after the faults", afterFaults)
 	c.duringFaults.summarize(duringFaults, "%d deliveries expected with no fault near their nodes", duringFaults)
 	c.withinNode.summarize(withinNode, "%d deliveries expected within a node that had such a fault", withinNode)
+}
+
+// isAccepted reports whether an event counts as accepted by its node. In a planned step, a node closes its connections
+// gracefully, so it must read the oneway events that no later call has confirmed.
+func (c *eventChecker) isAccepted(s Publication) bool {
+	if s.Outcome == history.OK {
+		return true
+	}
+	return s.Written && slices.ContainsFunc(c.steps, func(step Fault) bool {
+		return step.affects(s.Node) && Span{step.Start, step.End}.overlaps(Span{s.Start, s.End})
+	})
 }
 
 // The keys of EventResult.Delay.
@@ -343,7 +366,7 @@ const causeMargin = 2_000_000_000
 // event. If there is none, it returns a later exit of the publisher's node, where the event may have been queued.
 func (c *eventChecker) lossCause(s Publication, sub Subscriber) string {
 	backlog := "none"
-	for _, f := range c.run.Faults {
+	for _, f := range slices.Concat(c.run.Faults, c.steps) {
 		if s.Start > f.End+causeMargin || !slices.Contains(f.Nodes, s.Node) && !slices.Contains(f.Nodes, sub.Node) {
 			continue
 		}

@@ -97,7 +97,7 @@ func (c *eventChecker) mayHaveBeenQueued(s Publication, sub Subscriber) bool {
 
 // lossCounts counts missing deliveries by their cause.
 type lossCounts struct {
-	crash, spool, connection, unexplained int
+	crash, spool, connection, planned, unexplained int
 	// spoolLimit and connectionLimit count the deliveries that were queued or in flight at such a fault.
 	spoolLimit, connectionLimit int
 }

@@ -128,7 +128,8 @@ func TestEventsAttributesLossToNearbyFault(t *testing.T) {
 		}
 	}
 	wantLosses := []string{"crash or power cut: 1 false", "removed node or faulty disk: 0 false",
-		"broken connection: 1 false", "no fault explains it: 1 true"}
+		"broken connection: 1 false", "planned step: 0 false",
+		"no fault explains it: 1 true"}
 	if d := cmp.Diff(losses, wantLosses); d != "" {
 		t.Errorf("losses (-got +want):\n%s", d)
 	}

@@ -38,6 +38,8 @@ type Fault struct {
 	Skipped string `json:"skipped,omitempty"`
 	// Derived is set if the fault was not injected, but stands for a period in which a node really was down.
 	Derived bool `json:"derived,omitempty"`
+	// Planned is set by [MarkPlanned]. Such a step is no fault, and excuses no loss.
+	Planned bool `json:"-"`
 }
 
 func (f Fault) affects(node string) bool { return slices.Contains(f.Nodes, node) }

@@ -72,6 +72,7 @@ const (
 	NATSGaps           ID = "nats-gaps"
 	RMROneTable        ID = "rmr-one-table"
 	RMRNewestTable     ID = "rmr-newest-table"
+	RMRNoLoss          ID = "rmr-no-loss"
 	RMRApplications    ID = "rmr-applications"
 
 	ProceduresWork      ID = "procedures-work"
@@ -241,6 +242,8 @@ var Guarantees = []Guarantee{
 		"An RMR message is routed by one table version, and never duplicated"},
 	{RMRNewestTable, Delivery, "--workload routes or meids",
 		"A node relays RMR messages by the newest table that it has applied"},
+	{RMRNoLoss, Delivery, "--workload relay",
+		"An RMR message for the relay or for a topic arrives once, unless a fault loses it"},
 	{RMRApplications, Delivery, "--workload routes or meids",
 		"Every RMR application ends up with the newest route table"},
 	{ProceduresWork, Operations, needsProcedures,

@@ -12,6 +12,11 @@ type Loss struct {
 	// Rule states what may be lost, and Source is the page that says so.
 	Rule   string `json:"rule"`
 	Source string `json:"source"`
+	// Planned is set for a loss near a planned step, with no fault nearby.
+	Planned bool `json:"planned,omitempty"`
+	// Missed is set if the deliveries were not due, because their subscriber was disconnected by a planned step. They do
+	// not count as lost.
+	Missed bool `json:"missed,omitempty"`
 }
 
 // Exceeded reports whether more was lost than the documentation allows.
@@ -33,7 +38,9 @@ func (v *Verdict) enforce(losses ...Loss) {
 func SumLosses(losses []Loss) (lost, total int) {
 	counted := map[string]bool{}
 	for _, l := range losses {
-		lost += l.Lost
+		if !l.Missed {
+			lost += l.Lost
+		}
 		if !counted[l.Workload] {
 			counted[l.Workload], total = true, total+l.Total
 		}
@@ -72,6 +79,21 @@ func burstLoss(lost, limit int) Loss {
 func natsLoss(lost, limit int) Loss {
 	return Loss{Cause: "node or network fault", Lost: lost, Limit: &limit, Source: "docs/use/nats.md#failover-and-drain",
 		Rule: "the messages published while a subscriber reconnects or its node is unreachable"}
+}
+
+func relayLoss(lost, limit int) Loss {
+	return Loss{Cause: "node or network fault", Lost: lost, Limit: &limit, Source: "docs/use/routing.md#relay-messages-through-floe",
+		Rule: "the messages sent near a fault of any node"}
+}
+
+func plannedLoss(lost int) Loss {
+	return Loss{Cause: "planned step", Lost: lost, Limit: new(0), Planned: true, Source: "docs/reference/guarantees.md#delivery",
+		Rule: "nothing"}
+}
+
+func missedWhileDisconnected(missed int) Loss {
+	return Loss{Cause: "missed while disconnected", Lost: missed, Missed: true, Source: "docs/use/nats.md#failover-and-drain",
+		Rule: "the messages published while a subscriber waits for its own node to return from a planned step"}
 }
 
 func unexplainedLoss(lost int) Loss {

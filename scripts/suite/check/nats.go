@@ -136,14 +136,13 @@ func (c *natsChecker) checkReplies() {
 	c.replies.summarize(replies, "%d replies", replies)
 }
 
-// checkLosses requires that every message is accepted and delivered, unless a fault of any node was near.
+// checkLosses requires that every message is accepted and delivered, unless a fault of any node was near. A planned step
+// excuses only the subscriber of its own node, and the calls in flight there.
 func (c *natsChecker) checkLosses() {
-	var near []Span
-	for _, f := range c.run.Faults {
-		near = append(near, withMargins(f))
-	}
-	outages := c.outages()
-	checked, excused, unexplained, limit, total := 0, 0, 0, 0, 0
+	steps, faults := splitPlanned(c.run.Faults)
+	outages, absences := c.outages(faults), c.outages(steps)
+
+	var checked, total, excused, limit, missed, planned, unexplained int
 	for _, r := range c.run.Records {
 		if r.Subscriber != "" {
 			continue
@@ -154,36 +153,80 @@ func (c *natsChecker) checkLosses() {
 		}
 		reached := c.sent[eventID{r.Publisher, r.Seq}].reached
 		missing := max(0, want-len(reached))
+
 		faultFree := c.run.QuietFrom > 0 && r.Start >= c.run.QuietFrom+int64(resubscribeTime)
-		if !faultFree && overlapsAny(near, r.Span) {
+		if !faultFree && isNearAny(faults, r.Span) {
 			if r.Outcome == history.OK {
-				excused, limit, total = excused+missing, limit+min(want, c.atRisk(r, outages)), total+want
+				excused += missing
+				limit += min(want, c.atRisk(r, outages))
+				total += want
 			}
 			continue
 		}
-		checked, total = checked+1, total+want
-		switch at := time.Duration(r.Start).Seconds(); {
-		case missing > 0:
+		if wasInFlight(r, reached, steps) {
+			continue
+		}
+
+		checked++
+		total += want
+		absent := c.absentSubscribers(r, reached, absences)
+		missed += absent
+		missing -= absent
+		if !faultFree && isNearAny(steps, r.Span) {
+			planned += missing
+		} else {
 			unexplained += missing
+		}
+
+		switch at := secondsAt(r.Start); {
+		case missing > 0:
 			c.lossless.addLoss(r.Start, []string{r.Node, r.Subject},
 				"%q on %s, sent at %.1f s, reached %d of %d subscribers, on %v",
-				r.Payload(), r.Subject, at, len(reached), want, reached)
+				r.Payload(), r.Subject, at, len(reached), want-absent, reached)
 		case r.Outcome != history.OK:
 			c.lossless.addTimeout(r.Span, "%q on %s, sent at %.1f s, arrived, but its sender got no response in time",
 				r.Payload(), r.Subject, at)
 		}
 	}
+
 	if excused > limit {
 		c.lossless.addViolation("%d deliveries were lost near faults, but only %d were due while their nodes had one",
 			excused, limit)
 	}
-	c.lossless.Losses = lossesOf("nats", total, natsLoss(excused, limit), unexplainedLoss(unexplained))
+	c.lossless.Losses = lossesOf("nats", total, natsLoss(excused, limit), missedWhileDisconnected(missed),
+		plannedLoss(planned), unexplainedLoss(unexplained))
 	c.lossless.summarize(checked, "%d messages with no fault nearby", checked)
 }
 
-// outages returns, for each node, the periods in which a message to or from it may be lost: from a second before a
-// fault until its clients have had resubscribeTime since it accepted a message again.
-func (c *natsChecker) outages() map[string][]Span {
+// wasInFlight reports whether r is a failed call whose connection a planned step closed: that of its sender, or that of
+// the responder that it had reached.
+func wasInFlight(r NATSRecord, reached []string, steps []Fault) bool {
+	if r.Outcome == history.OK {
+		return false
+	}
+	return slices.ContainsFunc(steps, func(step Fault) bool {
+		hasResponder := r.Subject == NATSRequest && slices.ContainsFunc(reached, step.affects)
+		return (step.affects(r.Node) || hasResponder) && r.overlaps(Span{step.Start, step.End})
+	})
+}
+
+// absentSubscribers counts the subscribers that missed a message while their own node was away. A queue group has none,
+// because another member must get the message.
+func (c *natsChecker) absentSubscribers(r NATSRecord, reached []string, absences map[string][]Span) (absent int) {
+	if r.grouped() {
+		return 0
+	}
+	for _, node := range c.run.Nodes {
+		if !slices.Contains(reached, node) && overlapsAny(absences[node], r.Span) {
+			absent++
+		}
+	}
+	return absent
+}
+
+// outages returns, for each node, the periods in which a message to or from it may be lost: from a second before one
+// of the faults until its clients have had resubscribeTime since it accepted a message again.
+func (c *natsChecker) outages(faults []Fault) map[string][]Span {
 	accepted := map[string][]int64{}
 	for _, r := range c.run.Records {
 		if r.Subscriber == "" && r.Outcome == history.OK {
@@ -193,7 +236,7 @@ func (c *natsChecker) outages() map[string][]Span {
 	all := map[string][]Span{}
 	for _, node := range c.run.Nodes {
 		slices.Sort(accepted[node])
-		for _, f := range c.run.Faults {
+		for _, f := range faults {
 			if !f.affects(node) && !f.has(CutsOthers) {
 				continue
 			}

@@ -150,7 +150,8 @@ func (c *programEvents) mayBeLost(e ProgramRecord, travel Span) bool {
 		}
 	}
 	return !strings.HasPrefix(e.Name, DurablePrefix) && slices.ContainsFunc(c.Faults, func(f Fault) bool {
-		return f.has(Restarts|Unresponsive|Paused) && f.affects(e.Node) && travel.overlaps(failover(f))
+		interrupts := f.has(Restarts|Unresponsive|Paused) && !f.Planned
+		return interrupts && f.affects(e.Node) && travel.overlaps(failover(f))
 	})
 }
 

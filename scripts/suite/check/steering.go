@@ -114,7 +114,7 @@ func (c *steeringChecker) mayLose(node string, travel Span) bool {
 		if f.has(LosesSpool | DelaysSync) {
 			span = withMargins(f)
 		}
-		return f.affects(node) && span.overlaps(travel)
+		return !f.Planned && f.affects(node) && span.overlaps(travel)
 	})
 }
 

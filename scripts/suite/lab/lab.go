@@ -56,6 +56,8 @@ type Lab struct {
 	FarBinary string `json:"far_binary,omitempty"`
 	// RoundTrip is the distance between the two clusters; see SetRoundTrip.
 	RoundTrip time.Duration `json:"round_trip_ns,omitempty"`
+	// LocalRoundTrip is the distance between the nodes of one cluster; see SetLocalRoundTrip.
+	LocalRoundTrip time.Duration `json:"local_round_trip_ns,omitempty"`
 	// Replicas and NamedHost are as in [Config].
 	Replicas  bool `json:"replicas,omitempty"`
 	NamedHost bool `json:"named_host,omitempty"`

@@ -75,7 +75,7 @@ func (l *Lab) applyLines() error {
 	return errors.Join(append(errs, l.save())...)
 }
 
-func (l *Lab) needsWire() bool { return len(l.Lines) > 0 || l.RoundTrip > 0 }
+func (l *Lab) needsWire() bool { return len(l.Lines) > 0 || l.RoundTrip > 0 || l.LocalRoundTrip > 0 }
 
 // degradedNodes returns the nodes at the receiving end of a degraded line.
 func (l *Lab) degradedNodes() []*Node {
@@ -98,10 +98,15 @@ func (l *Lab) linesTo(name string) map[string]Quality {
 			}
 		}
 	}
-	if to, err := l.Node(name); err == nil && l.RoundTrip > 0 {
-		for _, from := range l.Site(!to.Far) {
+
+	to, err := l.Node(name)
+	if err != nil {
+		return lines
+	}
+	for _, from := range l.Nodes {
+		if distance := l.roundTrip(from, to); distance > 0 {
 			q := lines[from.Name]
-			q.Delay += l.RoundTrip / 2
+			q.Delay += distance / 2
 			lines[from.Name] = q
 		}
 	}

@@ -20,6 +20,12 @@ func (n *Node) Leave(ctx context.Context) error {
 	return err
 }
 
+// Drain runs floe drain against the node.
+func (n *Node) Drain(ctx context.Context) error {
+	_, err := n.floe(ctx, "drain", "--timeout", "30s", "--addr", n.HTTP())
+	return err
+}
+
 // ForceRemove runs floe remove --force against the other nodes. The node may be running or down.
 func (n *Node) ForceRemove(ctx context.Context) error {
 	_, err := n.floe(ctx, "remove", n.Name, "--force", "--addr", strings.Join(n.lab.others(n, (*Node).HTTP), ","))
@@ -232,7 +238,7 @@ const commandTimeout = 8 * time.Second
 
 // floe runs a command as the administrator of the node's cluster.
 func (n *Node) floe(ctx context.Context, args ...string) (string, error) {
-	if args[0] != "leave" { // which takes as long as it has backlogs to hand over
+	if args[0] != "leave" && args[0] != "drain" { // these take as long as the node has backlogs
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, commandTimeout)
 		defer cancel()

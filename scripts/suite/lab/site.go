@@ -53,6 +53,26 @@ func (l *Lab) SetRoundTrip(d time.Duration) error {
 	return l.applyLines()
 }
 
+// SetLocalRoundTrip is like SetRoundTrip, for the packets between the nodes of one cluster.
+func (l *Lab) SetLocalRoundTrip(d time.Duration) error {
+	if !l.Namespaces {
+		return ErrNoNetwork
+	}
+	l.LocalRoundTrip = d
+	return l.applyLines()
+}
+
+// roundTrip returns the distance between two nodes.
+func (l *Lab) roundTrip(a, b *Node) time.Duration {
+	switch {
+	case a == b:
+		return 0
+	case a.Far == b.Far:
+		return l.LocalRoundTrip
+	}
+	return l.RoundTrip
+}
+
 // Renew replaces the node's machine with one at another address: the node leaves, and its data is deleted.
 func (n *Node) Renew(ctx context.Context) error {
 	if err := n.TakeOut(ctx, n.Leave); err != nil {

@@ -19,3 +19,11 @@ func TestRoundTripDelaysOnlyBetweenSitesAndAddsToAFault(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalRoundTripDelaysBetweenTheNodesOfOneCluster(t *testing.T) {
+	l := &Lab{LocalRoundTrip: 4 * time.Millisecond, Nodes: []*Node{{Name: "n1"}, {Name: "n2"}, {Name: "w1", Far: true}}}
+	want := map[string]Quality{"n2": {Delay: 2 * time.Millisecond}}
+	if got := l.linesTo("n1"); !maps.Equal(got, want) {
+		t.Errorf("lines to n1 = %v, want %v", got, want)
+	}
+}

@@ -29,13 +29,18 @@ var table = append([]Fault{
 			{Name: "kill", Nodes: many, Undo: Start, Help: "kill with SIGKILL"},
 			{Name: "stop", Nodes: many, Undo: Start, Help: "stop with SIGTERM, and wait for the exit",
 				Effect: check.Killed | check.Clean},
+			{Name: "drain", Nodes: one, Undo: Start, Help: "run floe drain, and then stop with SIGTERM",
+				Effect: check.Killed | check.Clean},
 		},
 		draw: func(d dice) step { return step{Victims: d.Victims(60, 25), Length: d.Between(200*ms, 5*sec)} },
 		plot: plotRestarts,
 		inject: func(n *Nemesis, s step, victims []string) error {
 			var err error
-			if s.Verb == "stop" {
+			switch s.Verb {
+			case "stop":
 				err = n.terminate(s, victims)
+			case "drain":
+				err = errors.Join(n.drain(victims[0]), n.terminate(s, victims))
 			}
 			return errors.Join(err, each(victims, func(node string) error { return n.takeDown(node, n.Lab.Kill) }))
 		},

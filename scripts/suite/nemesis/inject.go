@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -68,6 +69,15 @@ func (n *Nemesis) terminate(s step, names []string) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// drain moves a node's clients to the other nodes. If that fails, the step could not run as written.
+func (n *Nemesis) drain(name string) error {
+	err := within(terminateLimit, func(ctx context.Context) error { return n.Lab.Drain(ctx, name) })
+	if err != nil {
+		return &refusal{error: err}
+	}
+	return nil
 }
 
 // start starts a node again, unless another step keeps it down.

@@ -17,6 +17,7 @@ type Lab interface {
 	// JoinSilent adds unresponsive join addresses to a node's next start. Stop sends SIGTERM.
 	JoinSilent(node string, stopTimeout time.Duration) error
 	Stop(node string, limit time.Duration) (exited bool, err error)
+	Drain(ctx context.Context, node string) error
 	Pause(node string) error
 	Resume(node string) error
 	PowerCut(node string) error
@@ -160,6 +161,10 @@ func (l nodes) Stop(node string, limit time.Duration) (exited bool, err error) {
 		return err
 	})
 	return exited, err
+}
+
+func (l nodes) Drain(ctx context.Context, node string) error {
+	return l.on(node, func(n *lab.Node) error { return n.Drain(ctx) })
 }
 
 func (l nodes) StartWith(node string, flags ...string) error {

@@ -71,7 +71,7 @@ type Cue struct {
 	// Line orders the cue among the steps at the same time.
 	Line  int
 	Nodes []int
-	// Do must not block. It gets the names of Nodes, and of the node that led when the latest fault began.
+	// Do gets the names of Nodes, and of the node that led when the latest fault began. The clock stops while it runs.
 	Do func(nodes []string, formerLeader string)
 }
 

@@ -339,3 +339,9 @@ func TestPlayEndsActiveFaultsButStartsNoneAfterTheDeadline(t *testing.T) {
 		}
 	})
 }
+
+func TestDrainPrecedesItsStop(t *testing.T) {
+	got, _, _ := simulate(t, time.Minute,
+		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Kill, Verb: "drain", Victims: []int{1}})
+	checkCalls(t, got, []string{"1s drain n1", "1s stop n1", "1s kill n1", "2s start n1"})
+}

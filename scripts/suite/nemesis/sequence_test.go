@@ -100,6 +100,8 @@ func (r *recorder) Stop(node string, _ time.Duration) (bool, error) {
 	return true, r.note("stop %s", node)
 }
 
+func (r *recorder) Drain(_ context.Context, node string) error { return r.note("drain %s", node) }
+
 func (r *recorder) LargeChange() { _ = r.note("large change") }
 
 func (r *recorder) ReadAcross(node string, others []string, isolate, resume func() error) error {

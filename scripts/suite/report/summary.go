@@ -148,22 +148,34 @@ func (p *Page) Facts() []Fact {
 
 func (p *Page) eventsFact() Fact {
 	lost, total := check.SumLosses(p.Losses)
-	excess, unbounded := 0, 0
+	var excess, unbounded, planned, missed int
 	for _, l := range p.Losses {
-		if l.Exceeded() {
+		if l.Planned {
+			planned += l.Lost
+		}
+		switch {
+		case l.Missed:
+			missed += l.Lost
+		case l.Exceeded():
 			excess += l.Lost - *l.Limit
-		} else if !l.Bounded() {
+		case !l.Bounded():
 			unbounded += l.Lost
 		}
 	}
+
 	text := number(lost) + " of " + count(total, "delivery", "deliveries") + " lost"
 	switch {
+	case planned > 0:
+		text += fmt.Sprintf(", %s of them in planned steps; %s are beyond the documented bounds", number(planned), number(excess))
 	case excess > 0:
 		text += fmt.Sprintf(", %s of them beyond the documented bounds", number(excess))
 	case unbounded > 0:
 		text += fmt.Sprintf(" to faults; no numeric bound checks %s of them", number(unbounded))
 	case lost > 0:
 		text += " to faults, within the documented bounds"
+	}
+	if missed > 0 {
+		text += fmt.Sprintf("; NATS subscribers missed %s while a planned step had disconnected them", number(missed))
 	}
 	return Fact{"Events", text, excess > 0}
 }

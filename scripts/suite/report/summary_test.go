@@ -37,3 +37,20 @@ func TestPartIsTestedOnlyWithEvidence(t *testing.T) {
 		}
 	}
 }
+
+func TestSummaryTellsPlannedStepsFromFaults(t *testing.T) {
+	inFaults := check.Loss{Lost: 5, Limit: new(9), Total: 100}
+	inSteps := check.Loss{Lost: 2, Limit: new(0), Total: 100, Planned: true}
+	missed := check.Loss{Lost: 30, Total: 100, Missed: true}
+
+	for want, losses := range map[string][]check.Loss{
+		"5 of 100 deliveries lost to faults, within the documented bounds":                                {inFaults},
+		"7 of 100 deliveries lost, 2 of them in planned steps; 2 are beyond the documented bounds":        {inFaults, inSteps},
+		"0 of 100 deliveries lost; NATS subscribers missed 30 while a planned step had disconnected them": {missed},
+	} {
+		p := Page{Losses: losses}
+		if got := p.eventsFact().Text; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -16,6 +16,7 @@ type Scenario struct {
 	// Steps holds the faults in the order of their start.
 	Steps        []schedule.Step
 	Expectations []Expectation
+	Waits        []Wait
 	// End is when the faults that are still in effect are healed.
 	End time.Duration
 	// AtStart holds the faults that happen while the cluster forms.
@@ -23,6 +24,15 @@ type Scenario struct {
 	// Lasting, if not nil, follows the steps. It stays on a minority while the majority must serve.
 	Lasting *schedule.Step
 }
+
+// Wait is a line that stops the clock until every node is a ready member.
+type Wait struct {
+	Line int
+	At   time.Duration
+}
+
+// AwaitSyntax is the text of such a line, after its time.
+const AwaitSyntax = "await ready"
 
 // Faults returns all faults of the scenario.
 func (s *Scenario) Faults() []schedule.Step {
@@ -114,6 +124,9 @@ func (c *compiler) add(words []string) error {
 	if strings.EqualFold(words[0], "expect") {
 		return c.addExpectation(words[1:])
 	}
+	if strings.EqualFold(words[0], "await") {
+		return c.addWait(words)
+	}
 	remedy, nodes, err := c.cluster.ParseRemedy(words)
 	switch {
 	case errors.Is(err, nemesis.ErrUnknownVerb):
@@ -122,6 +135,17 @@ func (c *compiler) add(words []string) error {
 		return err
 	}
 	return c.applyRemedy(remedy, nodes)
+}
+
+func (c *compiler) addWait(words []string) error {
+	if !strings.EqualFold(strings.Join(words, " "), AwaitSyntax) {
+		return fmt.Errorf("the syntax is: %s", AwaitSyntax)
+	}
+	if i := slices.IndexFunc(c.Steps, c.active); i >= 0 {
+		return fmt.Errorf("%s needs a cluster without faults: %w", AwaitSyntax, inEffect(c.Steps[i]))
+	}
+	c.Waits = append(c.Waits, Wait{Line: c.line, At: c.now})
+	return nil
 }
 
 // advance sets the time of the current line.

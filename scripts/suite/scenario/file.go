@@ -31,7 +31,7 @@ type Setting struct {
 }
 
 // settingNames lists the flags that a scenario may set.
-var settingNames = []string{"nodes", "non-voters", "workload", "seed", "time", "tls", "balancer", "round-trip", "node-flag"}
+var settingNames = []string{"nodes", "non-voters", "workload", "seed", "time", "rate", "tls", "balancer", "round-trip", "node-flag"}
 
 // line is a line that is neither empty nor a setting.
 type line struct {

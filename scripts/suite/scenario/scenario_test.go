@@ -220,3 +220,22 @@ func FuzzScenario(f *testing.F) {
 		}
 	})
 }
+
+func TestAwaitNeedsAClusterWithoutFaults(t *testing.T) {
+	s, err := compile("1s drain n1 for 1s\n+1s await ready", three)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d := cmp.Diff(s.Waits, []scenario.Wait{{Line: 2, At: 2 * time.Second}}); d != "" {
+		t.Errorf("waits (-got +want):\n%s", d)
+	}
+
+	for text, want := range map[string]string{
+		"1s stop n1\n2s await ready": "still in effect",
+		"1s await leader":            "the syntax is: await ready",
+	} {
+		if _, err := compile(text, three); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}

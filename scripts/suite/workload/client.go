@@ -40,6 +40,23 @@ func slowed(every time.Duration, nodes []Node) time.Duration {
 	return every * time.Duration(max(25, len(nodes)*len(nodes))) / 25
 }
 
+// paceFor returns the interval at which batches of messages make up a rate per second, or fallback if rate is 0.
+func paceFor(rate, batch int, fallback time.Duration) time.Duration {
+	if rate == 0 {
+		return fallback
+	}
+	return time.Duration(batch) * time.Second / time.Duration(rate)
+}
+
+// settle waits until complete reports that no message is missing, for at most Patience.
+func settle(ctx context.Context, complete func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	for ctx.Err() == nil && !complete() {
+		sleep(ctx, 500*time.Millisecond)
+	}
+}
+
 // create makes a topic and records the operation.
 func create(log *history.Log, process string, n Node, name string) bool {
 	c := newClient(n)

@@ -29,6 +29,8 @@ type Events struct {
 	Log, Sent, Got *history.Log
 	Nodes          []Node
 	Seed           uint64
+	// Rate is the number of events a second for each node, or 0 for the default.
+	Rate int
 
 	subscribers []*subscriber
 
@@ -71,11 +73,14 @@ func (e *Events) Setup(ctx context.Context) error {
 func (e *Events) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
+
+	modes := []string{"twoway", "oneway"}
+	interval := paceFor(e.Rate, len(modes), slowed(eventPace, e.Nodes))
 	for i, n := range e.Nodes {
-		for j, mode := range []string{"twoway", "oneway"} {
+		for j, mode := range modes {
 			p := &publisher{events: e, node: n, mode: mode, topics: eventTopics, random: stream(e.Seed, 3000+2*i+j)}
 			all.Go(func() {
-				pace(ctx, slowed(eventPace, e.Nodes), p.step)
+				pace(ctx, interval, p.step)
 				p.disconnect()
 			})
 		}

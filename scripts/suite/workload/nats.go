@@ -20,6 +20,8 @@ type NATS struct {
 	// Log is the history, and Records takes the values of [check.NATSRecord].
 	Log, Records *history.Log
 	Nodes        []Node
+	// Rate is the number of messages a second from each publisher, or 0 for the default.
+	Rate int
 
 	stopSubscribers context.CancelFunc
 	subscribers     sync.WaitGroup
@@ -32,6 +34,9 @@ const (
 	// natsBuffer is how many messages a subscriber can hold. nats.go drops any more.
 	natsBuffer = 1 << 16
 )
+
+// natsSubjects lists the subjects of a publisher.
+var natsSubjects = []string{check.NATSTopic, check.NATSPlain, check.NATSQueue}
 
 // Setup creates the topic and subscribes. The cluster must be healthy.
 func (w *NATS) Setup() error {
@@ -57,6 +62,8 @@ func (w *NATS) Setup() error {
 func (w *NATS) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
+
+	interval := paceFor(w.Rate, natsRounds*len(natsSubjects), slowed(natsPace, w.Nodes))
 	for _, n := range w.Nodes {
 		for role, step := range map[string]func(*natsClient){
 			"publisher": (*natsClient).publish, "requester": (*natsClient).request,
@@ -64,7 +71,7 @@ func (w *NATS) Run(ctx context.Context) {
 			c := &natsClient{records: w.Records, node: n, role: role}
 			all.Go(func() {
 				defer c.disconnect()
-				pace(ctx, slowed(natsPace, w.Nodes), func() {
+				pace(ctx, interval, func() {
 					if c.connect() == nil {
 						step(c)
 					}
@@ -75,13 +82,7 @@ func (w *NATS) Run(ctx context.Context) {
 }
 
 // Settle waits until complete reports that no message is missing, for at most Patience.
-func (w *NATS) Settle(ctx context.Context, complete func() bool) {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
-	defer cancel()
-	for ctx.Err() == nil && !complete() {
-		sleep(ctx, 5*natsPace)
-	}
-}
+func (w *NATS) Settle(ctx context.Context, complete func() bool) { settle(ctx, complete) }
 
 // Close stops the subscribers.
 func (w *NATS) Close() {
@@ -151,7 +152,7 @@ func (c *natsClient) publish() {
 	var sent []check.NATSRecord
 	var err error
 	for range natsRounds {
-		for _, subject := range []string{check.NATSTopic, check.NATSPlain, check.NATSQueue} {
+		for _, subject := range natsSubjects {
 			r := c.next(subject)
 			sent, err = append(sent, r), errors.Join(err, c.conn.Publish(c.node.Prefix+subject, []byte(r.Payload())))
 		}

@@ -54,6 +54,7 @@ func (p *publisher) step() {
 		return
 	}
 	err := p.conn.Send(r, Patience)
+	s.Written = err == nil
 	p.pending = append(p.pending, s)
 	if err != nil || len(p.pending) >= pingEvery {
 		p.confirm()
