@@ -43,7 +43,9 @@ func TestPlantedPatchesApply(t *testing.T) {
 		t.Errorf("patches %v, want %v", all, patches)
 	}
 	// The server is patched separately, so that the many packages between it and the others need no new build.
-	ofServer := func(patch string) bool { return strings.Contains(patch, "/problem-") }
+	ofServer := func(patch string) bool {
+		return strings.Contains(patch, "/problem-") || strings.Contains(patch, "/relay-")
+	}
 	ofOthers := func(patch string) bool { return !ofServer(patch) }
 	buildPatched(t, slices.DeleteFunc(slices.Clone(patches), ofServer), "./cluster", "./transport/nats")
 	buildPatched(t, slices.DeleteFunc(patches, ofOthers), "./cmd/node/internal/server")
