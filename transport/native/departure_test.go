@@ -1,6 +1,7 @@
 package native
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -84,6 +85,29 @@ func TestFormerMemberLearnsOfSubscriptionsButDelaysNone(t *testing.T) {
 			t.Errorf("the next subscription waits for the former member, which has acknowledged %d", settled)
 		}
 	})
+}
+
+func TestRemovalEndsTheWaitForAnUnresponsiveNode(t *testing.T) {
+	for name, established := range map[string]bool{"with a stream": true, "without one": false} {
+		virtual.Test(t, func(t *testing.T) {
+			g := newGroup(t)
+			near, far := newStreams()
+			n1 := newNet(t, g).start("n1", func(c *Config) {
+				c.Open = func(context.Context, string) (Stream, error) { return near, nil }
+			})
+			g.do(t, fsm.SetMember{Member: fsm.Member{ID: "n2"}})
+			if established {
+				_ = far.WriteFrame(frameHead(frameAck, 1))
+				connect(t, n1, "a")
+			}
+
+			const removedAfter = settleTime / 2
+			begun := time.Now()
+			time.AfterFunc(removedAfter, func() { g.do(t, fsm.DropMember{ID: "n2"}) })
+			connect(t, n1, "b")
+			same(t, name, time.Since(begun), removedAfter.String())
+		})
+	}
 }
 
 func TestWorkersOfAFormerMemberGetNoEvents(t *testing.T) {

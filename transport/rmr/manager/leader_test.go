@@ -56,6 +56,8 @@ func TestPlanMarksExpiredNodesOutAndMovesTheirApps(t *testing.T) {
 		"a new leader has waited": {limit + 1, map[string]time.Duration{"n2": 1}, nil, "", "out [n1 n3] in [] a>n2 b>n2 c>n2"},
 		"back":                    {time.Hour, map[string]time.Duration{"n1": 1, "n2": 1, "n3": 1}, []string{"n1", "zz"}, "", "out [] in [n1 zz] c>n2"},
 		"removed, with a record":  {time.Hour, map[string]time.Duration{"n1": 1, "n2": 1, "n3": 1}, []string{"n4"}, "", "out [] in [] c>n2"},
+		"resigned while out":      {time.Hour, map[string]time.Duration{"n1": 1, "n2": 1, "n3": 1}, []string{"n1"}, "n1", "out [] in [] a>n2 c>n2"},
+		"out under a new leader":  {limit, map[string]time.Duration{}, []string{"n1", "gone"}, "", "out [] in []"},
 		"still out":               {time.Hour, map[string]time.Duration{"n1": limit + 1, "n2": 1, "n3": 1}, []string{"n1"}, "", "out [] in [] a>n2 c>n2"},
 		"no leader":               {0, map[string]time.Duration{}, nil, "", "out [] in []"},
 		"resigned":                {time.Second, map[string]time.Duration{"n1": 1, "n2": 1, "n3": 1}, nil, "n1", "out [n1] in [] a>n2"},

@@ -2,10 +2,15 @@ package server
 
 import (
 	"context"
+	"errors"
+	"io"
+	"net"
 	"testing"
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/rmr/relay"
 )
@@ -55,5 +60,34 @@ func TestOnlyASingleNodeHasNoOtherNodes(t *testing.T) {
 		if got := hasOtherNodes(&fsm.View{Servers: test.servers}, "n1"); got != test.want {
 			t.Errorf("%s: got %t", name, got)
 		}
+	}
+}
+
+func TestMemberThatStopsKeepsItsRMRConnectionsOpenForTheirSenders(t *testing.T) {
+	needs.Time(t)
+	first := runSingleNode(t, map[string]string{"peer": ":0", "http": ":0"})
+	config := singleNodeConfig(t, map[string]string{"peer": ":0", "http": ":0", "rmr": ":0"})
+	config.ID = "second"
+	config.Join = []string{first.port.Advertised()}
+	n := runConfiguredNode(t, config)
+	floetest.Eventually(t, floetest.Patience, n.ready)
+
+	sender, err := net.Dial("tcp", n.sockets.plain["rmr"][0].Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sender.Close()
+	floetest.Eventually(t, floetest.Patience, func() error {
+		if connections, _ := inboundTraffic(n.relay.Stats()); connections == 0 {
+			return errors.New("the connection is not accepted yet")
+		}
+		return nil
+	})
+
+	begun := time.Now()
+	n.leftCluster()
+	_, _ = io.Copy(io.Discard, sender)
+	if open := time.Since(begun); open < senderSilence {
+		t.Errorf("the connection was closed after %s", open)
 	}
 }
