@@ -128,6 +128,16 @@ func (n *rationRun) start() {
 	n.Resume()
 }
 
+// restart leaves all backlogs on disk. Reads then take some time, so that the receivers get their turns in a fixed order.
+func (n *rationRun) restart() {
+	n.budget.Close()
+	n.start()
+	n.disk.On(crashfs.Read, func(string) error {
+		time.Sleep(10 * time.Microsecond)
+		return nil
+	})
+}
+
 func (n *rationRun) sender(topic string) *holdingSender {
 	s, found := n.senders.Load(topic)
 	if !found {
@@ -214,8 +224,7 @@ func TestSlowReceiversStayWithinTheMemoryAndDelayNoOther(t *testing.T) {
 				for _, topic := range append(slow, "fast") {
 					run.backlog(topic, kind, events, jobBytes)
 				}
-				run.budget.Close()
-				run.start()
+				run.restart()
 
 				for _, topic := range slow {
 					run.sender(topic).setWindow(events)
@@ -306,13 +315,12 @@ func TestFullMemoryRationsNoReceiverIfItHoldsWaitingEvents(t *testing.T) {
 
 func TestReceiversAreRationedWhileAWriteHangs(t *testing.T) {
 	withRationRun(t, func(t *testing.T, run *rationRun) {
-		const events = 60
-		slow := []string{"a", "b", "c", "d"}
+		const events = 30
+		slow := []string{"a", "b", "c", "d", "e", "f", "g", "h"}
 		for _, topic := range slow {
 			run.backlog(topic, queueGroup, events, jobBytes)
 		}
-		run.budget.Close()
-		run.start()
+		run.restart()
 
 		hung := make(chan struct{})
 		defer close(hung)
@@ -327,7 +335,7 @@ func TestReceiversAreRationedWhileAWriteHangs(t *testing.T) {
 			run.sender(topic).setWindow(events)
 		}
 		time.Sleep(5 * time.Second)
-		if used, limit := run.budget.Memory(); used > limit || used < limit/2 {
+		if used, limit := run.budget.Memory(); used > limit/32*31 || used < limit/2 { // the reader notices at 28/32
 			t.Errorf("%d bytes are in memory, and the limit is %d", used, limit)
 		}
 	})
@@ -385,13 +393,12 @@ func TestLargeEventsAreReadSlowlyWhileThoseInFlightExceedTheMemory(t *testing.T)
 		for i := range receivers {
 			run.backlog(fmt.Sprint("t", i), durableSubscriber, 1, size)
 		}
-		run.budget.Close()
-		run.start()
+		run.restart()
 
 		for i := range receivers {
 			s := run.sender(fmt.Sprint("t", i))
 			s.setWindow(1)
-			s.holds()
+			time.Sleep(time.Millisecond)
 		}
 		if used, limit := run.budget.Memory(); used > limit+2*size {
 			t.Errorf("%d bytes were read at once, and the limit is %d", used, limit)
