@@ -42,7 +42,7 @@ func drillProduction(d *drill) {
 		d.check(line, unnoticed)
 	}
 
-	app := d.connectPrograms(hosts)
+	d.connectPrograms(hosts)
 
 	add := d.open("production.md#add-a-fourth-node")
 	for _, s := range []section{add, add.with("n4", "n5", "10.0.0.4", "10.0.0.5")} {
@@ -52,11 +52,6 @@ func drillProduction(d *drill) {
 		d.run("floe backup inspect plant.backup")
 		d.check("add a node, let it leave, and back up", unnoticed)
 	}
-
-	// This flow begins last, because messages for a topic pass through each node, and one that leaves loses those in flight.
-	d.retry("floe routes apps | grep -w current")
-	d.startRMRToIce(app, 1003, "plant.alarms", hosts)
-	d.check("RMR messages reach an Ice subscriber", newClients)
 }
 
 func drillProductionFailover(d *drill) {
@@ -67,8 +62,8 @@ func drillProductionFailover(d *drill) {
 	d.check("the node returns", unnoticed)
 }
 
-// connectPrograms admits Ice and RMR programs to the cluster of the production guide, and starts them.
-func (d *drill) connectPrograms(hosts []string) *rmrapp.App {
+// connectPrograms admits Ice and RMR programs to the cluster of the production guide, and starts their traffic.
+func (d *drill) connectPrograms(hosts []string) {
 	d.t.Helper()
 	s := d.open("production.md#connect-ice-and-rmr-programs")
 	s.run("access grant")
@@ -97,8 +92,8 @@ func (d *drill) connectPrograms(hosts []string) *rmrapp.App {
 
 	s.run("routes load")
 	d.retry(s.command("routes apps") + " | grep -w current")
+	d.startRMRToIce(app, 1003, "plant.alarms", hosts)
 	d.check("Ice and RMR programs start", newClients)
-	return app
 }
 
 // startRMRToIce starts a flow from an application to an Ice subscriber of the topic to which mtype is routed.

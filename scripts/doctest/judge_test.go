@@ -17,6 +17,7 @@ const (
 	stalled      harm = "stalled"      // new messages do not arrive
 	refused      harm = "refused"      // the sender got an error
 	lost         harm = "lost"         // an acknowledged message did not arrive
+	missed       harm = "missed"       // the same, in a step in which the subscriber's own connection moved
 	repeated     harm = "repeated"     // a message arrived again
 	reordered    harm = "reordered"    // a message arrived after a later one
 	misdelivered harm = "misdelivered" // a message arrived at the wrong receiver
@@ -54,8 +55,11 @@ const (
 )
 
 var (
-	// natsReconnects applies whenever a node goes away: its NATS clients miss what is published until they are back.
-	natsReconnects = map[harm]int{refused: unlimited, lost: unlimited, reordered: unlimited}
+	// natsReconnects applies whenever a node goes away. Its NATS publishers are refused until they are back, and its own
+	// subscribers miss what is published meanwhile. The other subscribers lose nothing.
+	natsReconnects = map[harm]int{refused: unlimited, missed: unlimited, reordered: unlimited}
+	// natsCrash also covers the messages that a killed node had not passed on.
+	natsCrash = map[harm]int{refused: unlimited, missed: unlimited, reordered: unlimited, lost: crashLoss}
 
 	// unnoticed is for a step that no client may notice.
 	unnoticed = allowance{}
@@ -77,13 +81,13 @@ var (
 	crash = allowance{
 		overIce:        {refused: unlimited, reordered: unlimited, lost: crashLoss},
 		overDurableIce: {refused: unlimited, reordered: unlimited, repeated: crashLoss},
-		overNATS:       natsReconnects,
+		overNATS:       natsCrash,
 	}
 	// lostDisk is for nodes that are killed and do not return, while others keep serving.
 	lostDisk = allowance{
 		overIce:        {refused: inFlight, reordered: unlimited, lost: crashLoss},
 		overDurableIce: {refused: inFlight, reordered: unlimited, lost: crashLoss},
-		overNATS:       natsReconnects,
+		overNATS:       natsCrash,
 	}
 )
 
@@ -99,6 +103,8 @@ type ledger struct {
 	newest  int          // the highest number that has arrived
 	judged  int          // the messages below this number belong to earlier steps
 	noticed map[harm]int // what the receivers have noticed in this step
+	// sentAtMove is the number of messages that had been begun when the subscriber's connection last ended or began.
+	sentAtMove int
 }
 
 func newLedger() *ledger { return &ledger{arrived: map[int]bool{}, noticed: map[harm]int{}} }
@@ -129,6 +135,13 @@ func (l *ledger) recordArrival(number int) {
 	l.newest = max(l.newest, number)
 }
 
+// recordMove notes that the subscriber has lost its connection, or has a new one.
+func (l *ledger) recordMove() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sentAtMove = len(l.acked) + 1
+}
+
 func (l *ledger) recordHarm(h harm) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,7 +162,10 @@ func (l *ledger) judge(last int, allowed map[harm]int) map[harm]int {
 		switch {
 		case !l.acked[number]:
 			found[refused]++
-		case !l.arrived[number]:
+		case l.arrived[number]:
+		case l.sentAtMove > l.judged:
+			found[missed]++
+		default:
 			found[lost]++
 		}
 	}
@@ -209,6 +225,28 @@ func TestJudgeCountsHarmBeyondTheAllowance(t *testing.T) {
 		if got := l.judge(2, c.allowed); !maps.Equal(got, c.want) {
 			t.Errorf("%s: harm = %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+func TestJudgeExcusesALossOnlyInTheStepInWhichTheSubscriberMoved(t *testing.T) {
+	l := newLedger()
+	// step loses its first message, and delivers a steady run.
+	step := func() map[harm]int {
+		first := l.next()
+		l.recordSend(true)
+		for range steadyRun {
+			l.recordArrival(l.next())
+			l.recordSend(true)
+		}
+		return l.judge(first, natsReconnects)
+	}
+
+	l.recordMove()
+	if got := step(); len(got) > 0 {
+		t.Errorf("with a move: harm = %v, want none", got)
+	}
+	if got, want := step(), (map[harm]int{lost: 1}); !maps.Equal(got, want) {
+		t.Errorf("in the next step: harm = %v, want %v", got, want)
 	}
 }
 

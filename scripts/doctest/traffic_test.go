@@ -191,15 +191,14 @@ func (d *drill) startNATS(from, to natsClient, hosts ...string) *flow {
 		reversed := slices.Clone(hosts)
 		slices.Reverse(reversed)
 		subscriber := d.connectNATS(to, reversed)
+		subscriber.SetDisconnectErrHandler(func(*nats.Conn, error) { f.recordMove() }) // also called by Close
+		subscriber.SetReconnectHandler(func(*nats.Conn) { f.recordMove() })
 		_, err := subscriber.Subscribe(to.subject, receive)
 		d.must(err)
 		d.must(subscriber.FlushTimeout(floetest.Patience))
 		publisher := d.connectNATS(from, hosts)
 		stopSending := d.keepSending(f, func(number int) error {
-			if err := publisher.Publish(from.subject, []byte(prefix+strconv.Itoa(number))); err != nil {
-				return err
-			}
-			return publisher.FlushTimeout(30 * time.Second)
+			return publishConfirmed(publisher, from.subject, prefix+strconv.Itoa(number))
 		})
 		stopClients = func() {
 			publisher.Close()
@@ -209,6 +208,21 @@ func (d *drill) startNATS(from, to natsClient, hosts ...string) *flow {
 	}
 	f.moveTo(hosts...)
 	return f
+}
+
+// publishConfirmed returns nil if the node has read the message. A flush on a new connection does not show that.
+func publishConfirmed(conn *nats.Conn, subject, text string) error {
+	reconnects := conn.Stats().Reconnects
+	if err := conn.Publish(subject, []byte(text)); err != nil {
+		return err
+	}
+	if err := conn.FlushTimeout(30 * time.Second); err != nil {
+		return err
+	}
+	if conn.Stats().Reconnects != reconnects {
+		return nats.ErrDisconnected
+	}
+	return nil
 }
 
 func (d *drill) connectNATS(c natsClient, hosts []string) *nats.Conn {
