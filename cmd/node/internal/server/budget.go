@@ -39,8 +39,11 @@ func (n *Node) openBudget() error {
 	if err := n.setAsideReplacedSpool(dir); err != nil {
 		return fmt.Errorf("--spool-dir: %w", err)
 	}
+
+	memory := queueMemory(o.QueueMemory, memlimit.FromCgroup)
+	warnOfLargeBudget(memory, memlimit.FromCgroup, n.log)
 	n.budget = delivery.NewBudget(delivery.BudgetConfig{
-		Memory: queueMemory(o.QueueMemory, memlimit.FromCgroup), SpoolDir: dir, SpoolBytes: int64(o.SpoolBytes),
+		Memory: memory, SpoolDir: dir, SpoolBytes: int64(o.SpoolBytes),
 		DataDir: o.DataDir, Sync: o.SpoolSync, Stall: o.DiskStall, Log: n.log.Named("delivery"),
 	})
 	if err := n.budget.Open(); err != nil {

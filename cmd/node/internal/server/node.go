@@ -114,6 +114,7 @@ func New(c Config) (*Node, error) {
 		leave: make(chan struct{}), listening: map[string]string{},
 	}
 	n.log, n.audit = newLoggers(o)
+	n.limitMemory()
 	n.denials = newDenials(n.audit)
 	n.gate = newGate(n.log.Named("access"))
 	for _, step := range []func() error{

@@ -46,7 +46,8 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 	}
 	http.DefaultClient.CloseIdleConnections()
 	const pacer = "floe/cmd/node/internal/server.(*pacer)." // these goroutines belong to the process, not the node
-	goleak.VerifyNone(t, leftover.Options(ignore, goleak.IgnoreAnyFunction(pacer+"quiet"), goleak.IgnoreAnyFunction(pacer+"cycle"))...)
+	goleak.VerifyNone(t, leftover.Options(ignore, goleak.IgnoreAnyFunction(pacer+"quiet"), goleak.IgnoreAnyFunction(pacer+"cycle"),
+		goleak.IgnoreAnyFunction("github.com/KimMachineGun/automemlimit/memlimit.refresh"))...)
 }
 
 // An open event stream does not delay a stop, and its client receives the reason.
