@@ -190,7 +190,7 @@ func (s *subscriber) rejectOutstanding(cause error) {
 	for i, u := range s.outstanding {
 		events[i] = u.event
 	}
-	s.outstanding, s.blocked = s.outstanding[:0], false
+	s.forgetOutstanding()
 	s.receiver.Reject(delivery.Failure{Class: delivery.Unreachable, Err: cause}, events...)
 }
 
@@ -204,7 +204,14 @@ func (s *subscriber) requeueUnexecuted(all bool) (doubtful int) {
 			doubtful++
 		}
 	}
-	s.outstanding, s.blocked = s.outstanding[:0], false
+	s.forgetOutstanding()
 	s.receiver.Return(back)
 	return doubtful
+}
+
+// forgetOutstanding empties the window. Events that stayed in its array would take memory that the budget does not count.
+func (s *subscriber) forgetOutstanding() {
+	clear(s.outstanding)
+	s.outstanding = s.outstanding[:0]
+	s.blocked = false
 }
