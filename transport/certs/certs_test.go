@@ -100,6 +100,22 @@ func TestSaveWritesPrivateFilesAndNeverOverwrites(t *testing.T) {
 	}
 }
 
+// A new CA would replace the certificate that all nodes trust.
+func TestLoadAuthorityAsksForAMissingKeyAndNotForANewCA(t *testing.T) {
+	dir := t.TempDir()
+	if _, err := LoadAuthority(dir); err == nil || !strings.Contains(err.Error(), "floe cert ca") {
+		t.Errorf("without any file: %v", err)
+	}
+
+	if err := os.WriteFile(filepath.Join(dir, AuthorityCert), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := LoadAuthority(dir)
+	if err == nil || !strings.Contains(err.Error(), "copy ca.key") || strings.Contains(err.Error(), "floe cert ca") {
+		t.Errorf("without the key: %v", err)
+	}
+}
+
 func TestLoadAuthorityRejectsNodeCertificate(t *testing.T) {
 	dir := t.TempDir()
 	p := issue(t, authority(t, "demo"), Name{Node: "n1"}, time.Hour)

@@ -33,6 +33,9 @@ func LoadAuthority(dir string) (*Authority, error) {
 	certFile, keyFile := filepath.Join(dir, AuthorityCert), filepath.Join(dir, AuthorityKey)
 	pair, err := readKeyPair(certFile, keyFile, "")
 	if errors.Is(err, fs.ErrNotExist) {
+		if _, certErr := os.Stat(certFile); certErr == nil {
+			return nil, fmt.Errorf("the CA in %s lacks its key (%w): copy %s there to issue certificates", dir, err, AuthorityKey)
+		}
 		return nil, fmt.Errorf("no CA in %s (%w): create one with `floe cert ca`", dir, err)
 	}
 	if err != nil {
