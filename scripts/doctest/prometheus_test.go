@@ -47,7 +47,10 @@ type dashboard struct {
 		Type, Title string
 		Description string
 		GridPos     struct{ H, W, X, Y int }
-		Targets     []struct{ Expr string }
+		Targets     []struct {
+			Expr    string
+			Instant bool
+		}
 		FieldConfig struct{ Defaults struct{ Unit string } }
 		Datasource  struct{ UID string }
 	}
