@@ -12,6 +12,7 @@ import { revertForm } from './revert.js';
 import { Rates } from './rates.js';
 import { Routes } from './routes.js';
 import { Topics } from './topics.js';
+import { withCommands } from './commands.js';
 import { FailedCounts, topicLink, topicProblems, topicsLine } from './troubles.js';
 import { patch } from './view.js';
 
@@ -129,7 +130,7 @@ function problems(all, e) {
   const said = [];
   if (e) said.push((e.words ?? 'This page failed: ' + e.message) + (e.status === 0 && page.last ? ` The data shown is ${lasting((performance.now() - page.last) / 1000)} old.` : ''));
   const topics = new Map(topicProblems(page.status).map((f) => [f.text, f.topic]));
-  const line = (text) => el('li', {}, ...exists(topics.get(text)) ? [topicLink(topics.get(text), showTopic), ' · '] : [], plain(text));
+  const line = (text) => el('li', {}, ...exists(topics.get(text)) ? [topicLink(topics.get(text), showTopic), ' · '] : [], ...withCommands(text));
   const counted = page.failedCounts.covered(page.status, exists);
   const lines = [...said.map(line), ...troubledTopics(), ...all.filter((text) => !counted.has(text)).map(line)];
   const box = byID('problems');

@@ -125,7 +125,8 @@ export class Clients {
     write(element('client-count', HTMLElement), countText(listing));
     const heads = ['Client', 'Protocol', 'Node', 'Address', 'Principal', 'Subscriptions', 'Publishes', 'Receives',
       'Backlog', 'Dropped', 'Connected', ...editing ? ['Action'] : []];
-    const rows = clients.map((c) => [...cells(c), ...editing ? [this.#action(c)] : []]);
+    const listed = editing ? clients : mergeApplications(clients); // a disconnect needs one connection
+    const rows = listed.map((c) => [...cells(c), ...editing ? [this.#action(c)] : []]);
     const hint = editing || !rows.length ? '' : 'Turn on “Make changes” to disconnect a client.';
     patch(this.#list, el('div', {}, ...missingNotes(listing)),
       rows.length ? table('Clients', heads, rows) : el('p', { class: 'empty' }, 'No clients match.'),
@@ -169,6 +170,32 @@ export class Clients {
     }
     await this.refresh();
   }
+}
+
+/**
+ * Merges the connections of each RMR application, which has several to every node, into the first of them.
+ * @param {Client[]} clients
+ * @returns {Client[]}
+ */
+function mergeApplications(clients) {
+  const isNamedRMR = (/** @type {Client} */ c) => c.protocol === 'rmr' && c.name !== '';
+  return clients.flatMap((c) => {
+    const all = isNamedRMR(c) ? clients.filter((other) => isNamedRMR(other) && other.name === c.name) : [c];
+    if (all.length === 1) return [c];
+    if (all[0] !== c) return [];
+
+    const sum = (/** @type {(c: Client) => number} */ of) => all.reduce((total, one) => total + of(one), 0);
+    const distinct = (/** @type {(c: Client) => string} */ of) => [...new Set(all.map(of))].sort().join(', ');
+    return [{
+      ...c, id: plural(all.length, 'connection'), kind: 'connection', node: distinct((one) => one.node),
+      address: distinct((one) => one.address.replace(/:\d+$/, '')),
+      principal: all.find((one) => one.principal)?.principal ?? '',
+      dropped: sum((one) => one.dropped), backlog: sum((one) => one.backlog),
+      backlog_bytes: sum((one) => one.backlog_bytes),
+      publish_rate: sum((one) => one.publish_rate), deliver_rate: sum((one) => one.deliver_rate),
+      oldest_seconds: Math.max(...all.map((one) => one.oldest_seconds)),
+    }];
+  });
 }
 
 /**

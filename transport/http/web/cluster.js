@@ -2,7 +2,7 @@
 
 import { look } from './api.js';
 import { offer } from './revert.js';
-import { byID, called, el, fill, lasting, plain, table, whole } from './dom.js';
+import { byID, called, dateAndTime, el, fill, lasting, plain, table, whole } from './dom.js';
 
 // apps shows the programs that asked for a route table.
 export async function apps(page) {
@@ -12,7 +12,7 @@ export async function apps(page) {
   show('apps', [data, version], el('div', { class: 'card' },
     el('h2', {}, 'Apps ', el('span', { class: 'count' }, whole(data.length))),
     el('p', { class: 'note' }, `The current table version is ${version}. Unlike the version under Routes, it also counts relay changes and withdrawn endpoints. ${relayed(relay.data)}`),
-    rows.length ? table('Apps', ['App', 'Served by', 'Table', 'Last seen', 'Error'], rows) : el('p', {}, 'No RMR applications are registered.')));
+    rows.length ? table('Apps', ['App', 'Served by', 'Table', 'Last response', 'Error'], rows) : el('p', {}, 'No RMR applications are registered.')));
 }
 
 // show fills a view where the answer is another one than before.
@@ -40,7 +40,7 @@ const mostLines = 20; // of a change that are shown
 // history shows who changed what, the newest on top.
 export async function history(page) {
   const { changes } = (await look('/v1/history', { limit: 200 })).data;
-  const rows = [...changes].reverse().map((c) => [String(c.index), c.time ? new Date(c.time).toLocaleString() : '', c.from ? called(c.from) : c.by_node ? 'a node' : '',
+  const rows = [...changes].reverse().map((c) => [String(c.index), c.time ? dateAndTime(c.time) : '', c.from ? called(c.from) : c.by_node ? 'a node' : '',
     page.editing ? el('div', {}, what(c), el('button', { type: 'button', class: 'small', 'data-key': 'to ' + c.index, onclick: () => offer(c.index) }, 'Revert to here …')) : what(c)]);
   show('history-list', [changes, page.editing], el('div', { class: 'card' }, el('h2', {}, 'Changes ', el('span', { class: 'count' }, whole(rows.length))),
     rows.length ? table('Changes', ['Index', 'Time', 'Author', 'Change'], rows) : el('p', {}, 'No changes yet.')));

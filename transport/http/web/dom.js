@@ -109,6 +109,9 @@ export function lasting(s) {
   return s < 129600 ? Math.round(s / 3600) + ' h' : Math.round(s / 86400) + ' days';
 }
 
+// dateAndTime is a time of the API in the browser's zone, which it names.
+export const dateAndTime = (text) => new Date(text).toLocaleString(undefined, { timeZoneName: 'short' });
+
 // plural is "1 topic", "2 topics".
 export const plural = (n, thing) => whole(n) + ' ' + thing + (n === 1 ? '' : 's');
 

@@ -36,8 +36,8 @@ const labelWidth = (l) => Math.max(44, measure(costText(l.cost)) + 10);
 const nodeID = (name, remote) => JSON.stringify([name, remote ?? '']);
 
 export class Graph {
-  constructor(box, pick) {
-    Object.assign(this, { box, pick, zoom: 1, drawnAs: '', busiest: new Busiest() });
+  constructor(box, pick, hasProblem) {
+    Object.assign(this, { box, pick, hasProblem, zoom: 1, drawnAs: '', busiest: new Busiest() });
     byID('zoom-in').addEventListener('click', () => this.scale(this.zoom * 1.25));
     byID('zoom-out').addEventListener('click', () => this.scale(this.zoom / 1.25));
     byID('zoom-fit').addEventListener('click', () => this.fit());
@@ -133,11 +133,11 @@ export class Graph {
     n.y = y;
     n.rate = svg('text', { class: 'rate', x, y: y + 14, 'text-anchor': 'middle' });
     n.words = svg('text', { x, y, 'text-anchor': 'middle', class: n.name === '' ? 'dim' : '' }, n.text);
-    const label = (n.remote ? n.remote + ' ' : 'topic ') + plain(n.name);
+    n.kind = n.remote || 'topic';
     n.group = svg('g', {
-      class: 'node' + (n.remote ? ' remote' : ''), 'data-key': n.id, 'aria-label': label,
+      class: 'node' + (n.remote ? ' remote' : ''), 'data-key': n.id,
       ...(n.remote ? { role: 'img' } : { tabindex: 0, role: 'button', onclick: act, onkeydown: (e) => { if (e.key === 'Enter' || e.key === ' ') { e.preventDefault(); act(); } } }),
-    }, svg('title', {}, label), svg('rect', { x: x - n.w / 2, y: y - n.h / 2, width: n.w, height: n.h, rx: n.remote ? 3 : 10 }), n.words, n.rate);
+    }, svg('title', {}, `${n.kind} ${plain(n.name)}`), svg('rect', { x: x - n.w / 2, y: y - n.h / 2, width: n.w, height: n.h, rx: n.remote ? 3 : 10 }), n.words, n.rate);
     return n.group;
   }
 
@@ -157,7 +157,7 @@ export class Graph {
     const id = this.selected === undefined ? '' : nodeID(this.selected);
     for (const n of this.part.nodes) {
       n.group.classList.toggle('selected', n.id === id);
-      n.group.classList.toggle('bad', !n.remote && this.rates.topic(n.name).failing > 0);
+      n.group.classList.toggle('bad', !n.remote && this.hasProblem(n.name));
     }
     const reached = new Set([id]);
     for (const e of this.edges) {
@@ -175,6 +175,7 @@ export class Graph {
       const events = n.remote ? '' : rate(this.rates.flow(n.name));
       const below = events || (n.more ? `+${n.more} link${n.more > 1 ? 's' : ''}` : '');
       write(n.rate, below);
+      n.group.setAttribute('aria-label', accessibleName(n, below));
       n.rate.classList.toggle('dim', !events);
       n.words.setAttribute('y', below ? n.y - 1 : n.y + 5);
     }
@@ -308,6 +309,12 @@ export function modelOf({ topics, links: own }, incoming = []) {
   }
   const of = (name) => at.get(nodeID(name)) ?? [];
   return { topics, links, nodes, at, names, most, out: (name) => of(name).filter((l) => l.a === nodeID(name)), into: (name) => of(name).filter((l) => l.to === name && !l.remote) };
+}
+
+// accessibleName contains a node's visible text, for speech input, and then its full name if that text shortens it.
+function accessibleName(n, below) {
+  const full = plain(n.name);
+  return [n.kind, n.text, below, n.text === full ? '' : `(${full})`].filter(Boolean).join(' ');
 }
 
 // curve is a line through the points that leaves and arrives the way links lead.

@@ -1,6 +1,7 @@
 // @ts-check
 // The Nodes tab: what floe status prints.
 
+import { withCommands } from './commands.js';
 import { bytes, called, el, lasting, plain, table, whole } from './dom.js';
 import { element, patch } from './view.js';
 
@@ -33,7 +34,7 @@ export function showNodes(status) {
   const warnings = status.warnings ?? [];
   patch(element('nodes', HTMLElement),
     el('div', { id: 'warnings', class: 'card', hidden: !warnings.length }, el('h2', {}, 'Warnings'),
-      el('ul', {}, ...warnings.map((text) => el('li', {}, plain(text))))),
+      el('ul', {}, ...warnings.map((text) => el('li', {}, ...withCommands(text))))),
     card('Nodes', table('Nodes', ['Node', 'Address', 'Role', 'Voter', 'Version', ...reportHeads], rows)),
     el('div', { class: 'pair' }, backlogs([...reports.values()]), cluster(status)),
     card('Listeners', listeners(status.members)));

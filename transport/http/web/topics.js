@@ -3,7 +3,7 @@
 import { look } from './api.js';
 import { charts } from './chart.js';
 import { clientItem, countText, missingNotes } from './clients.js';
-import { amount, byID, bytes, called, el, fill, lasting, plain, plural, rate, whole } from './dom.js';
+import { amount, byID, bytes, called, dateAndTime, el, fill, lasting, plain, plural, rate, whole } from './dom.js';
 import { Events } from './events.js';
 import { Failed } from './failed.js';
 import { Graph, modelOf } from './graph.js';
@@ -28,7 +28,7 @@ export class Topics {
       label: 'Topics', height: 34, columns: 'topic', key: (name) => name,
       draw: (name) => this.row(name), pick: (name) => this.pick(name),
     });
-    this.graph = new Graph(byID('graph'), (name) => this.pick(name, true));
+    this.graph = new Graph(byID('graph'), (name) => this.pick(name, true), (name) => this.hasProblem(name));
     this.events = new Events(page);
     this.failed = new Failed(page);
     this.trace = new Trace(page, (hops) => this.graph.trace(hops));
@@ -42,6 +42,8 @@ export class Topics {
   }
 
   failedEvents(name) { return this.page.failedCounts.byTopic.get(name) ?? 0; }
+
+  hasProblem(name) { return this.page.rates.topic(name).failing > 0 || this.failedEvents(name) > 0 || this.troubled.has(name); }
 
   // take takes an answer of GET /v1/graph.
   take(graph) {
@@ -281,7 +283,7 @@ function state(s, node = '') {
     s.last_error ? el('p', { class: s.state === 'retrying' ? 'bad' : 'note' }, `Last error, ${when(s.last_failure)}: `, called(s.last_error)) : null);
 }
 
-const when = (t) => t ? new Date(t).toLocaleString() : 'some time ago';
+const when = (t) => t ? dateAndTime(t) : 'some time ago';
 
 // policyNote describes a topic's delivery policy, if it has one.
 function policyNote(p) {

@@ -154,6 +154,8 @@ async function followBanner(visit, page) {
   await holds(page, '#problems', '4 events failed, on orders.');
   const marked = page.locator('#topic-list .row', { hasText: 'failed' }).locator('.name');
   assert.deepEqual(await marked.allTextContents(), ['orders']);
+  assert.ok(await marked.evaluate((name) => name.scrollWidth <= name.clientWidth), 'the mark has shortened the name');
+  await page.locator('#graph .node.bad:has(> title:text-is("topic orders"))').waitFor();
   for (const width of [360, 1280]) {
     await page.setViewportSize({ width, height: 800 });
     await button(page, 'Close').click();

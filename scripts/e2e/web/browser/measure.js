@@ -55,6 +55,11 @@ exports.measure = (page) => page.evaluate(() => {
     if (a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom) wrong.push('two topics are drawn over each other');
   }));
 
+  for (const node of document.querySelectorAll('#graph .node')) {
+    const shown = [...node.querySelectorAll('text')].map((t) => t.textContent).join(' ').trim();
+    if (!node.getAttribute('aria-label').includes(shown)) wrong.push(`its name lacks its text: ${shown}`);
+  }
+
   for (const c of document.querySelectorAll('button, input, select, textarea, [role=listbox], [role=tab]')) {
     if (!c.getClientRects().length) continue;
     const name = c.getAttribute('aria-label') || [...(c.labels ?? [])].map((l) => l.textContent).join('').trim() || (c.tagName === 'BUTTON' ? c.textContent.trim() : '');

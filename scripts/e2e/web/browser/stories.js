@@ -106,8 +106,10 @@ async function everyView(visit, facts, size) {
   await holds(page, '#apps', 'n1', 'n2', 'up to date', 'counts relay changes');
   await visit.shot(page, 'apps-' + size.name);
   await good(page, 'apps ' + size.name);
+  await mergedClients(page);
   await tab(page, 'History');
   await holds(page, '#history', 'market', 'http ');
+  assert.match(await page.locator('#history td[data-head=Time]').first().textContent(), /:\d\d.* ([A-Z]{3,}|GMT\S+)$/, 'the zone');
   await visit.shot(page, 'history-' + size.name);
   await good(page, 'history ' + size.name);
   await tab(page, 'Nodes');
@@ -133,9 +135,9 @@ async function drawn(visit, facts) {
     assert.ok(labels.includes(want), `no label “${want}” among\n${labels.join('\n')}`);
   }
   for (const name of ['market', 'pager']) {
-    await page.locator(`#graph .node[aria-label="topic ${name}"]`).click();
+    await page.locator(`#graph .node:has(> title:text-is("topic ${name}"))`).click();
     await holds(page, '#detail h2', name);
-    await page.locator(`#graph .node.selected[aria-label="topic ${name}"]`).waitFor();
+    await page.locator(`#graph .node.selected:has(> title:text-is("topic ${name}"))`).waitFor();
   }
   await page.locator('#graph .node.remote').click();
   await holds(page, '#detail h2', 'pager');
@@ -210,7 +212,7 @@ async function keys(visit) {
   await page.keyboard.press('ArrowDown');
   await page.keyboard.press('Enter');
   await holds(page, '#detail h2', 'quotes');
-  await page.locator('#graph .node[aria-label="topic archive"]').focus();
+  await page.locator('#graph .node:has(> title:text-is("topic archive"))').focus();
   await page.keyboard.press('Enter');
   await holds(page, '#detail h2', 'archive');
   await page.locator('#tab-topics').focus();
@@ -492,3 +494,15 @@ exports.many = (visit) => inTurn(...sizes.filter((s) => !s.dark).map((size) => a
   await good(page, 'one of many ' + size.name);
   await visit.done(page);
 }));
+
+// mergedClients: the connections of an RMR application share one row.
+async function mergedClients(page) {
+  const idle = { principal: '', subscriptions: [], subscription_count: 0, delivered: 0, publish_rate: 0, deliver_rate: 0, backlog: 0, backlog_bytes: 0, oldest_seconds: 0 };
+  const client = (protocol, name, node, i) => ({ ...idle, id: `${node}/${i}`, protocol, kind: 'connection', name, node, address: `10.0.0.9:${i}`, dropped: i });
+  const clients = [client('rmr', 'kpi:4560', 'n1', 1), client('nats', 'kpi:4560', 'n1', 2), client('rmr', '', 'n1', 3), client('rmr', '', 'n2', 4), client('rmr', 'kpi:4560', 'n2', 5)];
+  await page.route('**/v1/clients*', (route) => route.fulfill({ json: { clients, total: 5, protocols: { rmr: 4, nats: 1 }, next: '', missing: [] } }));
+  await tab(page, 'Clients');
+  await holds(page, '#client-list', '2 connections', 'n1, n2');
+  assert.deepEqual(await page.locator('#client-list td[data-head=Dropped]').allTextContents(), ['6', '2', '3', '4']);
+  await page.unroute('**/v1/clients*');
+}

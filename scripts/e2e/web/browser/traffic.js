@@ -75,12 +75,15 @@ exports.fiveTopics = async (visit, facts) => {
 
   await tab(page, 'Nodes');
   await holds(page, '#nodes thead', 'AppliedLagContactDisk freeConnectionsQueuedDropped');
+  const advice = 'other floe clusters wait; run `floe drain <n1>`, or floe routes forget --force NAME on a node';
   await page.route('**/v1/status*', async (route) => {
     const status = await (await route.fetch()).json();
-    await route.fulfill({ json: { ...status, warnings: ['a <b>link</b> is unencrypted'] } });
+    await route.fulfill({ json: { ...status, warnings: ['a <b>link</b> is unencrypted', advice] } });
   });
   await holds(page, '#warnings', 'a <b>link</b> is unencrypted');
-  await holds(page, '#tab-nodes', '1 warning');
+  await holds(page, '#tab-nodes', '2 warnings');
+  const commands = await page.locator('#warnings code').allTextContents();
+  assert.deepEqual(commands, ['floe drain <n1>', 'floe routes forget --force NAME']);
   await inspect(visit, page, 'five-nodes');
   await page.unrouteAll({ behavior: 'wait' });
   await routes(visit, page, facts.endpoints);
@@ -92,7 +95,7 @@ exports.fiveTopics = async (visit, facts) => {
  * @param {Page} page
  */
 async function topicView(visit, page) {
-  await page.locator('#graph .node[aria-label="topic orders"]').click();
+  await page.locator('#graph .node:has(> title:text-is("topic orders"))').click();
   await holds(page, '#detail', 'Subscribers 3 (2 NATS, 1 Ice)', 'billing', 'fraud-check');
   await page.waitForFunction(() => /^Events per second.* at most [1-9]/
     .test(document.querySelector('.charts svg')?.getAttribute('aria-label') ?? ''));
@@ -134,7 +137,7 @@ async function publishing(visit, page) {
   assert.ok(await page.getByRole('button', { name: 'Publish' }).isDisabled());
   await page.getByLabel('Make changes').check();
   for (const form of ['#create', '#link', '#publish']) await checkInWindow(page, form);
-  await page.locator('#graph .node[aria-label="topic alerts"]').click();
+  await page.locator('#graph .node:has(> title:text-is("topic alerts"))').click();
   await click(page, 'Watch');
   await holds(page, '#event-status', 'Watching');
   await page.getByLabel('Text to publish').fill('<img src=x> grüße\u202e');
@@ -211,7 +214,7 @@ async function routes(visit, page, endpoints) {
 exports.largeGraph = async (visit, { busy }) => {
   const page = await visit.open(screen);
   await holds(page, '#graph-title', 'Busiest topics');
-  for (const name of busy) await page.locator(`#graph .node[aria-label="topic ${name}"]`).waitFor();
+  for (const name of busy) await page.locator(`#graph .node:has(> title:text-is("topic ${name}"))`).waitFor();
   await holds(page, '#topic-list .row', '/s');
   await checkGraphFits(page);
   await inspect(visit, page, 'large-overview');
@@ -233,7 +236,7 @@ exports.largeGraph = async (visit, { busy }) => {
     route.fulfill({ json: [{ from: 'east/news', to: busy[0], cost: 3, cluster: 'east' }] }));
   await page.evaluate((name) => { location.hash = '#topics/' + name; }, busy[0]);
   await holds(page, '#detail', 'Links from 1', 'east/news');
-  await page.locator('#graph .node.remote[aria-label="floe east east/news"]').waitFor();
+  await page.locator('#graph .node.remote:has(> title:text-is("floe east east/news"))').waitFor();
   await click(page, 'Close');
   await holds(page, '#graph-title', 'Busiest topics');
   await visit.done(page);
