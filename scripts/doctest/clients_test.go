@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 )
 
@@ -48,5 +49,24 @@ func TestClientExamplesPrintDocumentedOutput(t *testing.T) {
 	}
 	if ran != 3 {
 		t.Errorf("%d examples ran, want 3", ran)
+	}
+}
+
+// The C++ program is built in a copy of its folder, with the page's commands.
+func TestCPPExamplePrintsDocumentedOutput(t *testing.T) {
+	needs.Time(t)
+	needs.Tool(t, "slice2cpp")
+	t.Parallel()
+	page := readPage(t, "writing-clients.md")
+	blocks := fenced.FindAllStringSubmatch(splitSections("", page)["#ice-for-c"], -1)
+	r := newPageShell(t, "docs/use/writing-clients.md")
+	r.runLines(fenced.FindStringSubmatch(page)[2])
+	for _, name := range []string{"Events.ice", "main.cpp"} {
+		r.write(name, read(t, docs+"/examples/ice-cpp/"+name))
+	}
+
+	out, err := r.bash("set -e\n" + blocks[0][2]).CombinedOutput()
+	if err != nil || string(out) != blocks[1][2] {
+		t.Errorf("printed %q, want %q: %v", out, blocks[1][2], err)
 	}
 }

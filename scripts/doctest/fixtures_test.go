@@ -61,9 +61,10 @@ var fixtures = map[string]fixture{
 	// The benchmarks take an hour, and a failure run can take longer, so these pages only list what would run.
 	"docs/reference/benchmarks.md": {replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list", "scripts/bench links", "scripts/bench links --list"}},
 	"README.md": {
-		replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"},
+		first:   "export FLOE_NATS=127.0.0.1:4222", // scripts/run would choose that address, which is not this run's
+		replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan", "go run docs/", "go -C '" + absoluteRoot() + "' run docs/"},
 		before: map[string]string{
-			"./floe dev":         "until grep -q 'gnb1.*hello' .output?*; do sleep 0.1; done\nfloe status --check",
+			"./floe dev":         "until grep -q 'gnb1.*hello' .output?*; do sleep 0.1; done\nfloe status --check\nunset FLOE_NATS",
 			"scripts/jepsen run": "until floe status | grep -x 'status *healthy'; do sleep 0.1; done",
 		},
 	},
@@ -163,4 +164,13 @@ floe start --id east --bind 10.1.0.1 --data east
 		},
 		replace: []string{"--to 19", "--to $INDEX", "--from 19", "--from $INDEX", "from=19'", "from='$INDEX"},
 	},
+}
+
+// absoluteRoot returns the path of the repository, for commands that run in another directory.
+func absoluteRoot() string {
+	path, err := filepath.Abs(root)
+	if err != nil {
+		panic(err)
+	}
+	return path
 }
