@@ -52,6 +52,38 @@ func drillProduction(d *drill) {
 		d.run("floe backup inspect plant.backup")
 		d.check("add a node, let it leave, and back up", unnoticed)
 	}
+
+	d.startAppWithoutItsNode(hosts)
+}
+
+// startAppWithoutItsNode kills the node in RMR_RTG_SVC, and then starts an application that floe has never seen.
+func (d *drill) startAppWithoutItsNode(hosts []string) {
+	d.t.Helper()
+	s := d.open("production.md#connect-ice-and-rmr-programs")
+	d.run("floe create plant.late")
+	d.run(`printf 'updatert|start\nmse|1004|-1|topic:plant.late\nupdatert|end|1\n' | floe routes load -`)
+	s.with("10.0.5.1", "10.0.5.2").run("listeners add")
+
+	d.killNodes("n1")
+	app := d.startApp(s, "10.0.5.2")
+	d.startRMRToIce(app, 1004, "plant.late", hosts)
+	d.check("an RMR application starts while its node is dead", crashOfARelay)
+
+	d.open("production.md#start-the-nodes").run("--data n1")
+	d.check("that node returns", unnoticed)
+}
+
+// startApp starts an RMR application on a host, with the route manager that a section names.
+func (d *drill) startApp(s section, host string) *rmrapp.App {
+	d.t.Helper()
+	_, routeManager, _ := strings.Cut(s.quote("RMR_RTG_SVC=10.0.0.1:4561"), "=")
+	app, err := rmrapp.Start(rmrapp.Config{
+		Listen: d.localize(host + ":4560"), Control: d.localize(host + ":4561"),
+		RouteManager: d.localize(routeManager), Every: time.Second, Forgiving: true,
+	})
+	d.must(err)
+	d.t.Cleanup(app.Close)
+	return app
 }
 
 func drillProductionFailover(d *drill) {
@@ -82,15 +114,8 @@ func (d *drill) connectPrograms(hosts []string) {
 	d.run("floe create plant.ice")
 	d.startIce(overIce, "plant.ice", "plant.ice", hosts...)
 
-	_, routeManager, _ := strings.Cut(s.quote("RMR_RTG_SVC=10.0.0.1:4561"), "=")
-	app, err := rmrapp.Start(rmrapp.Config{
-		Listen: d.localize("10.0.5.1:4560"), Control: d.localize("10.0.5.1:4561"),
-		RouteManager: d.localize(routeManager), Every: time.Second, Forgiving: true,
-	})
-	d.must(err)
-	d.t.Cleanup(app.Close)
-
-	s.run("routes load")
+	app := d.startApp(s, "10.0.5.1")
+	s.run("listeners add", "routes load")
 	d.retry(s.command("routes apps") + " | grep -w current")
 	d.startRMRToIce(app, 1003, "plant.alarms", hosts)
 	d.check("Ice and RMR programs start", newClients)

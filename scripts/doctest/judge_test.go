@@ -39,7 +39,7 @@ const (
 type allowance map[protocol]map[harm]int
 
 func (a allowance) of(p protocol) map[harm]int {
-	if p == overRMR {
+	if p == overRMR && a[p] == nil {
 		// Applications send to each other directly, so no step may harm them. Two receivers have no common order.
 		return map[harm]int{reordered: unlimited}
 	}
@@ -82,6 +82,12 @@ var (
 		overIce:        {refused: unlimited, reordered: unlimited, lost: crashLoss},
 		overDurableIce: {refused: unlimited, reordered: unlimited, repeated: crashLoss},
 		overNATS:       natsCrash,
+	}
+	// crashOfARelay is a crash while RMR messages pass through the nodes. Senders use the dead one until their next table.
+	crashOfARelay = allowance{
+		overIce:  crash[overIce],
+		overNATS: natsCrash,
+		overRMR:  {refused: crashLoss, lost: crashLoss, reordered: unlimited},
 	}
 	// lostDisk is for nodes that are killed and do not return, while others keep serving.
 	lostDisk = allowance{
