@@ -41,8 +41,8 @@ func (n *Native) readToEnd(in *inlet) {
 	n.stopWaiting()
 }
 
-// followCluster closes all streams when this node discards its state to join a cluster. The members of its former cluster
-// may still read them, and topic ids mean something else in another cluster. n.mu must be held.
+// followCluster stops the inlets once this node has the state of another cluster, in which topic ids mean something else.
+// The outlets may already serve that cluster's members, so the caller of Serve ends the former ones. n.mu must be held.
 func (n *Native) followCluster(v *fsm.View) {
 	previous := n.cluster
 	n.cluster = v.ClusterID
@@ -50,9 +50,6 @@ func (n *Native) followCluster(v *fsm.View) {
 		return
 	}
 
-	for o := range n.outlets {
-		o.stream.Abort()
-	}
 	for _, in := range n.inlets {
 		n.stopInlet(in)
 	}

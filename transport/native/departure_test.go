@@ -170,29 +170,20 @@ func TestSuccessorReplacesTheStreamOfAFormerMember(t *testing.T) {
 	})
 }
 
-func TestNodeThatJoinsAnotherClusterSharesNoEventsWithItsFormerOne(t *testing.T) {
-	for _, id := range []string{"", "other"} { // the state is empty before the other cluster's arrives
-		virtual.Test(t, func(t *testing.T) {
-			net, own := newNet(t, newGroup(t)), newGroup(t)
-			own.do(t, fsm.SetMember{Member: fsm.Member{ID: "n1"}})
-			n1 := net.start("n1")
-			n2 := net.start("n2", func(c *Config) { c.Group = own })
-			at1, at2 := connect(t, n1, "a"), connect(t, n2, "b")
-			exchange := func() []int {
-				at2.send("a", "x")
-				at1.send("b", "x")
-				return []int{at1.count(), at2.count()}
-			}
-			net.group.do(t, fsm.DropMember{ID: "n2"})
-			virtual.Wait()
-			same(t, "before the join", exchange(), "[1 1]")
+func TestNodeThatJoinsAnotherClusterTakesNoEventsFromItsFormerOne(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		net, own := newNet(t, newGroup(t)), newGroup(t)
+		own.do(t, fsm.SetMember{Member: fsm.Member{ID: "n1"}})
+		n1 := net.start("n1")
+		n2 := net.start("n2", func(c *Config) { c.Group = own })
+		publisher, subscriber := connect(t, n1), connect(t, n2, "a")
+		publisher.send("a", "x")
+		same(t, "before the join", subscriber.count(), "1")
 
-			own.Reset()
-			if id != "" {
-				own.do(t, fsm.Init{ClusterID: id, Instance: "IceStorm", Version: 1})
-			}
-			virtual.Wait()
-			same(t, "after the join", exchange(), "[0 0]")
-		})
-	}
+		own.Reset()
+		own.do(t, fsm.Init{ClusterID: "other", Instance: "IceStorm", Version: 1})
+		virtual.Wait()
+		publisher.send("a", "x")
+		same(t, "after the join", subscriber.count(), "0")
+	})
 }

@@ -104,7 +104,7 @@ type Native struct {
 
 	mu         sync.Mutex
 	limits     delivery.Limits
-	cluster    string // the id of the cluster to which the streams belong
+	cluster    string // the id of the cluster to which the inlets belong
 	local      map[*Subscriber]struct{}
 	outlets    map[*outlet]struct{}
 	lastOutlet uint64 // see outlet.serial

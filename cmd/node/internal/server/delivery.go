@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/cmd/node/internal/server/peercall"
 	"floe/topics"
 	"floe/transport/delivery"
@@ -158,10 +160,31 @@ func (n *Node) serveStream(ctx context.Context, s *wire.Stream) {
 	case h.Cluster != n.cluster.Identity().ClusterID:
 		err = fmt.Errorf("this is cluster %s, not %s", n.cluster.Identity().ClusterID, h.Cluster)
 	default:
-		err = n.native.Serve(ctx, h.Node, s)
+		err = n.serveEvents(ctx, h, s)
 	}
 	n.log.Debug("event stream ended", "node", h.Node, "error", err)
 	_ = s.CloseWithError(err) // the stream is finished either way
+}
+
+// serveEvents serves a stream until it closes, or until this node joins another cluster. The members of its former cluster
+// may still read the stream then, and must not get the other cluster's events.
+func (n *Node) serveEvents(ctx context.Context, h hello, s *wire.Stream) error {
+	watching, stop := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer stop()
+	watcher.Go(func() {
+		for watching.Err() == nil {
+			changed := n.standing.Changed()
+			if n.cluster.Identity().ClusterID != h.Cluster {
+				s.Abort()
+				return
+			}
+			wake.On(watching, changed)
+		}
+	})
+
+	return n.native.Serve(ctx, h.Node, s)
 }
 
 var errNoAddress = errors.New("the node's address is unknown")
