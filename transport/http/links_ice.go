@@ -82,6 +82,10 @@ func (s *linkService) iceLinkOp(ctx context.Context, v *fsm.View, req api.NewLin
 // explainOtherAddress extends the refusal of a link whose namesake, old, leads elsewhere. The user may want a second link,
 // and replacing the first would give its backlog to the wrong server.
 func explainOtherAddress(old *topics.Link, target *topics.Remote, err error) error {
+	if old == nil { // a subscriber with the target's identity causes the same refusal
+		return err
+	}
+
 	refusal := wireError(err)
 	if refusal.Kind != api.LinkExists || icelink.Address(old.Remote) == icelink.Address(target) {
 		return err

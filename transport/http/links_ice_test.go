@@ -40,6 +40,19 @@ func (s *iceServers) find(ctx context.Context, topic *proto.Proxy) (local bool, 
 	return topic.AdapterID == "self", nil
 }
 
+func TestLinkIsRefusedIfASubscriberHasTheIdentityOfItsTarget(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.FindIceTopic = new(iceServers).find })
+		namesake := iceTarget("East", "B", "@one")
+		w.group.Must(fsm.Subscribe{Topic: "a.x", Subscription: topics.Subscription{Identity: namesake.Identity, Proxy: namesake.Proxy}})
+
+		got := w.withToken(t, "root", `POST /v1/links {"from":"a.x","to":"East/B","at":"@two"}`)
+		if !strings.Contains(got, "link_exists") {
+			t.Errorf("got %s, want link_exists", got)
+		}
+	})
+}
+
 func TestRefusedAddressChangesNothingAndIsCalledOnlyIfPermitted(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		servers := &iceServers{}

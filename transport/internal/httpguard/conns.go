@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime/debug"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -38,8 +39,9 @@ func (l Listener) Accept() (net.Conn, error) {
 
 // Track sets up a server to release the connections of a [Listener] when they close. A connection that sent data but
 // was never marked as [Served] counts as bad input. net/http's own messages concern single connections, so they go to
-// the debug log.
+// the debug log. A panic of the server's handler, which must be set, is logged as an error.
 func Track(s *http.Server, log hclog.Logger) *http.Server {
+	s.Handler = logPanics(s.Handler, log)
 	s.BaseContext = ListenerContext
 	s.ErrorLog = log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug})
 	s.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
@@ -52,6 +54,25 @@ func Track(s *http.Server, log hclog.Logger) *http.Server {
 		}
 	}
 	return s
+}
+
+// logPanics logs a panic of next, and aborts the response. A handler that panics with [http.ErrAbortHandler] does so on
+// purpose.
+func logPanics(next http.Handler, log hclog.Logger) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer func() {
+			p := recover()
+			if p == nil {
+				return
+			}
+			if p != http.ErrAbortHandler {
+				log.Error("panic, connection closed", "peer", r.RemoteAddr, "method", r.Method, "path", r.URL.Path,
+					"panic", p, "stack", string(debug.Stack()))
+			}
+			panic(http.ErrAbortHandler)
+		}()
+		next.ServeHTTP(w, r)
+	})
 }
 
 // conn is one accepted connection.
