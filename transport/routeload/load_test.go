@@ -111,6 +111,24 @@ func TestLargeLoadSucceedsWhileMEIDsKeepMovingUnlessItHasACondition(t *testing.T
 // tooManyForOneCommand is a number of routes that take over 1 MiB in the cluster of newGroup, which does not compress.
 const tooManyForOneCommand = 40_000
 
+func TestInterruptedLoadIsStagedAgainIfItIsTooLargeForOneCommand(t *testing.T) {
+	g := newGroup()
+	attempts := 0
+	down := errors.New("no quorum")
+	beforeSecondPart(g, func() error {
+		attempts++
+		if attempts > 1 {
+			return down // the rest of the load would only take time
+		}
+		return assign(g, "e1:1")
+	})
+
+	_, err := routeload.New(g).Load(t.Context(), update(t, table(tooManyForOneCommand)), fsm.Condition{}, "")
+	if !errors.Is(err, down) {
+		t.Errorf("error = %v after %d attempts to stage, want that of the second", err, attempts)
+	}
+}
+
 func TestAbandonedLargeLoadChangesNothing(t *testing.T) {
 	needs.Time(t)
 	g := newGroup()

@@ -9,6 +9,7 @@ import (
 
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/syncbuf"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/ice/proto"
 )
 
@@ -60,5 +61,19 @@ func TestInlineFailOverRefusesOneRetryAndServesAClientThatComesBack(t *testing.T
 		returned.want(proto.MessageCloseConnection)
 		time.Sleep(divertFor) // this time it has gone elsewhere
 		h.dial(t)
+	})
+}
+
+func TestClientWhoseRetryIsAdmittedIsSentAwayOnlyOnceMore(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var r redirects
+		var sentAway []bool
+		for range 4 {
+			sentAway = append(sentAway, r.add(&conn{opened: time.Now(), admitsRetry: true}))
+			time.Sleep(time.Millisecond)
+		}
+		if want := []bool{true, true, false, false}; !slices.Equal(sentAway, want) {
+			t.Errorf("successive connections are sent away: %v, want %v", sentAway, want)
+		}
 	})
 }

@@ -409,3 +409,24 @@ func TestEventLargerThanTheSpoolDropsNoOrdinaryBacklog(t *testing.T) {
 		g.readers[0].expect(sequence(0, 10))
 	})
 }
+
+func TestAdoptedBacklogMakesItsCursorDurableOnlyIfItWas(t *testing.T) {
+	for _, durable := range []bool{true, false} {
+		virtual.Test(t, func(t *testing.T) {
+			g := open(t, crashfs.New(), 1, Config{})
+			if durable {
+				g.readers[0].MakeDurable()
+			}
+			g.publish(0, 3, 100)
+			if saved, _, err := g.Save(t.Context()); saved != 3 || err != nil {
+				t.Fatalf("saved %d events: %v", saved, err)
+			}
+
+			adopter := g.afterCrash().readers[0]
+			defer adopter.lock().mu.Unlock()
+			if adopter.durable != durable {
+				t.Errorf("the cursor is durable: %v, want %v", adopter.durable, durable)
+			}
+		})
+	}
+}

@@ -22,6 +22,7 @@ import (
 type distantCluster struct {
 	changingCluster
 	roundTrip, perAnswer time.Duration
+	slowdown             time.Duration            // what each lookup adds to perAnswer
 	jitter               time.Duration            // the most that an answer is late
 	missing              map[string]time.Duration // the topics that it lacks, with the extra time to say so
 
@@ -34,6 +35,7 @@ func (c *distantCluster) Topic(ctx context.Context, cluster, topic string) (topi
 	c.mu.Lock()
 	late := c.jitter * time.Duration(c.lookups%10) / 9
 	c.lookups++
+	c.perAnswer += c.slowdown
 	queued := max(time.Until(c.busy), 0) + c.perAnswer
 	c.busy = time.Now().Add(queued)
 	c.mu.Unlock()
@@ -86,6 +88,16 @@ func TestApplyLooksUpAllTargetsAsFastAsTheLineAllows(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestApplyRunsFewerLookupsAtOnceWhenTheLineSlowsDown(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		east := &distantCluster{roundTrip: 80 * time.Millisecond, slowdown: 300 * time.Microsecond}
+		applied, _, body := linkedTo(t, east).Apply(t, linksToEast(300))
+		if links := strings.Count(apitest.Steps(applied), "link "); links != 300 {
+			t.Errorf("%d links, want 300: %.200s", links, body)
+		}
+	})
 }
 
 func TestApplyReportsTheFirstFailedTargetAndLooksNoFurther(t *testing.T) {
