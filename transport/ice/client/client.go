@@ -46,6 +46,7 @@ type Client struct {
 
 	federation Federation
 	homes      homes
+	interfaces interfaces
 	closesAt   atomic.Pointer[time.Time] // see ExpectClose
 
 	// dialContext opens a connection. Tests replace it.
@@ -72,6 +73,7 @@ func New(config Config) *Client {
 	c := &Client{config: config, log: config.Log, ctx: ctx, stop: stop,
 		slots: make(map[address]*slot), conns: make(map[*conn]struct{})}
 	c.locator, c.opened = newLocator(c), wake.NewSignal()
+	c.interfaces.list = net.InterfaceAddrs
 	c.openFederation()
 	dialer := &resolve.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true}}
 	c.dialContext = dialer.DialContext

@@ -1,12 +1,14 @@
 package client
 
 import (
+	"net"
 	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
@@ -57,11 +59,34 @@ func TestWithoutOwnRemovesOnlyWhatReachesAListener(t *testing.T) {
 }
 
 func TestOnlyThisHostsAddressesAreInterfaceAddresses(t *testing.T) {
+	c := newClient(t, Config{})
 	for ip, want := range map[string]bool{"127.0.0.1": true, "203.0.113.1": false} {
-		if got := isInterfaceAddress(netip.MustParseAddr(ip)); got != want {
-			t.Errorf("isInterfaceAddress(%s) = %v", ip, got)
+		if got := c.interfaces.contain(netip.MustParseAddr(ip)); got != want {
+			t.Errorf("contain(%s) = %v", ip, got)
 		}
 	}
+}
+
+func TestAttemptsOfOneSecondShareAListOfInterfaces(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := newClient(t, Config{Listeners: []netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:10000")}})
+		var own []net.Addr
+		reads := 0
+		c.interfaces.list = func() ([]net.Addr, error) {
+			reads++
+			return own, nil
+		}
+		published := []address{{host: "172.17.0.1", port: 10000}, {host: "203.0.113.1", port: 10000}}
+
+		for range 100 {
+			wantEqual(t, len(c.withoutOwn(t.Context(), published)), 2)
+			time.Sleep(interfacesMaxAge / 100)
+		}
+		wantEqual(t, reads, 1)
+
+		own = append(own, &net.IPNet{IP: net.ParseIP("172.17.0.1")})
+		wantEqual(t, len(c.withoutOwn(t.Context(), published)), 1)
+	})
 }
 
 func TestLinkPrefersAnotherEndpointOnlyAfterAGracefulClose(t *testing.T) {

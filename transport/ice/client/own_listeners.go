@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
+	"time"
 
 	"floe/transport/resolve"
 )
@@ -32,7 +34,7 @@ func (c *Client) listensAt(ctx context.Context, a address) bool {
 			continue
 		}
 		ips, _ := resolve.IP(ctx, a.host) // the dial reports an unknown name
-		if slices.ContainsFunc(ips, func(ip netip.Addr) bool { return accepts(listener.Addr().Unmap(), ip.Unmap()) }) {
+		if slices.ContainsFunc(ips, func(ip netip.Addr) bool { return c.accepts(listener.Addr().Unmap(), ip.Unmap()) }) {
 			return true
 		}
 	}
@@ -40,20 +42,38 @@ func (c *Client) listensAt(ctx context.Context, a address) bool {
 }
 
 // accepts reports whether a socket that is bound to one IP address gets this host's connections to another.
-func accepts(bound, to netip.Addr) bool {
+func (c *Client) accepts(bound, to netip.Addr) bool {
 	if !bound.IsUnspecified() {
 		return bound == to
 	}
 	if bound.Is4() && to.Is6() {
 		return false
 	}
-	return to.IsLoopback() || isInterfaceAddress(to)
+	return to.IsLoopback() || c.interfaces.contain(to)
 }
 
-// isInterfaceAddress reads the interfaces at each call, because a bridge may be added after the node has started.
-func isInterfaceAddress(ip netip.Addr) bool {
-	all, _ := net.InterfaceAddrs() // if this fails, the address counts as another host's
-	return slices.ContainsFunc(all, func(a net.Addr) bool {
+// interfacesMaxAge is how long a list of this host's addresses is used. Reading it for each attempt of each link is too
+// expensive with many interfaces, but a bridge may be added after the node has started.
+const interfacesMaxAge = time.Second
+
+// interfaces caches the addresses of this host's network interfaces.
+type interfaces struct {
+	list func() ([]net.Addr, error)
+
+	mu        sync.Mutex
+	addresses []net.Addr
+	expires   time.Time
+}
+
+func (i *interfaces) contain(ip netip.Addr) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if !time.Now().Before(i.expires) {
+		i.addresses, _ = i.list() // if this fails, the address counts as another host's
+		i.expires = time.Now().Add(interfacesMaxAge)
+	}
+
+	return slices.ContainsFunc(i.addresses, func(a net.Addr) bool {
 		network, ok := a.(*net.IPNet)
 		return ok && network.IP.Equal(ip.AsSlice())
 	})
