@@ -55,7 +55,7 @@ func (h *Hub) ailments() (all []ailment) {
 		return nil
 	}
 	for _, r := range h.receivers() {
-		if r.link || !r.Durable() {
+		if r.link || !r.Durable() || r.locatorFailure() != nil { // locatorProblems has the right advice
 			continue
 		}
 		if a := r.ailment(); a.condition != healthy {

@@ -11,6 +11,7 @@ func (h *Hub) Findings() finding.List {
 	ailments := h.ailments()
 	return slices.Concat(
 		h.downLinks(),
+		h.locatorProblems(),
 		h.spoolProblems(),
 		h.recentLosses(),
 		stuckProblems(ailments),

@@ -86,7 +86,8 @@ const (
 	Unwilling
 	// Hard means that the receiver is permanently gone. It is removed without retries.
 	Hard
-	// Unsupported means that this node lacks the means to reach the receiver. It is retried, and never removed for that.
+	// Unsupported means that this node lacks the means to reach the receiver, such as a transport or a working locator.
+	// The receiver is retried, and never removed for that.
 	Unsupported
 )
 

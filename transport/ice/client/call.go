@@ -65,6 +65,10 @@ func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte, wait wait
 		return a.reply, a.err
 	case <-ctx.Done():
 		req.abandon(conn)
+		if wait == keepWaiting && !conn.servesSubscribers.Load() {
+			// The connection owes no reply now, so it would never time out. A frozen registry must not get the next query too.
+			c.forget(conn)
+		}
 		return proto.Reply{}, fmt.Errorf("%s: %w: %w", conn.address.hostPort(), ErrDoubtful, context.Cause(ctx))
 	}
 }

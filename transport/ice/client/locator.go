@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"floe/transport/ice/proto"
+	"floe/transport/internal/icelink"
 )
 
 // Discovery is a locator inside the process, as Ice's discovery plug-ins provide.
@@ -53,7 +54,7 @@ const (
 )
 
 // errInactive means that the locator knows the server, and that it does not run.
-var errInactive = fmt.Errorf("%w: the locator returned none", ErrNoEndpoint)
+var errInactive = fmt.Errorf("%w: %w", ErrNoEndpoint, icelink.ErrInactive)
 
 func newLocator(c *Client) *locator {
 	return &locator{client: c, cache: make(map[string]located)}
@@ -140,6 +141,9 @@ func locatorKey(p *proto.Proxy) string {
 	}
 	return "\x00" + p.Identity.String()
 }
+
+// isWellKnown reports whether p has only an identity. Such an object can move while its server stays where it is.
+func isWellKnown(p *proto.Proxy) bool { return len(p.Endpoints) == 0 && p.AdapterID == "" }
 
 func withEndpoints(p *proto.Proxy, endpoints []proto.Endpoint) *proto.Proxy {
 	direct := *p
@@ -254,6 +258,11 @@ func (l *locator) find(ctx context.Context, operation string, params []byte, wai
 	}
 	if errors.As(err, new(*proto.UserException)) {
 		return proto.Proxy{}, fmt.Errorf("%w: %w", ErrNotRegistered, err)
+	}
+	if err != nil && wait == keepWaiting {
+		// The locator's failure is no proof that the subscriber is gone. A ping keeps the plain error, because its callers
+		// would read this class as a sign that the subscriber is present.
+		return proto.Proxy{}, unsupportedError{fmt.Errorf("%w: %w", icelink.ErrLocatorFailed, err)}
 	}
 	if err != nil {
 		return proto.Proxy{}, fmt.Errorf("query the locator: %w", err)

@@ -62,6 +62,9 @@ func (s *subscriber) reply(r proto.Reply, b *delivery.Burst) {
 	if i < 0 {
 		return
 	}
+	if r.Status == proto.StatusObjectNotExist && isWellKnown(&s.proxy) {
+		s.client.locator.forget(locatorKey(&s.proxy))
+	}
 	if s.isAbsent(&r) && s.receiver.Durable() {
 		s.abandonRequests()
 		s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()})

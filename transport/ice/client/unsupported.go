@@ -8,7 +8,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// unsupportedError marks a failure that is due to this node, and says nothing about the peer.
+// unsupportedError marks a failure that is due to this node or its locator, and says nothing about the peer.
 type unsupportedError struct{ error }
 
 func (u unsupportedError) Unwrap() error { return u.error }
