@@ -64,9 +64,10 @@ func (r *Receiver) appendIfDown(problems finding.List, graph *topics.Graph) find
 	if !r.failures.failing() {
 		return problems
 	}
+	cause := r.failures.last.failure.Err
 	text := fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
-		r.name, linkName(r.id), r.failures.down.UTC().Format(time.RFC3339), r.failures.last.failure.Err)
-	text += moveAdvice(r.name, graph.FindLink(r.name, r.id))
+		r.name, linkName(r.id), r.failures.down.UTC().Format(time.RFC3339), cause)
+	text += linkAdvice(r.name, graph.FindLink(r.name, r.id), cause)
 	return append(problems, finding.Finding{Code: finding.DeliveryStuck, Topic: r.name, Text: text})
 }
 

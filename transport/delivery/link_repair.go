@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -8,6 +9,17 @@ import (
 	"floe/topics"
 	"floe/transport/internal/icelink"
 )
+
+// linkAdvice returns the clause that tells what to do about a link that is down for the given cause. l may be nil.
+func linkAdvice(from string, l *topics.Link, cause error) string {
+	switch {
+	case errors.Is(cause, icelink.ErrInactive):
+		return "; check that server's state (`server state` in icegridadmin), and that its icegridnode runs"
+	case errors.Is(cause, icelink.ErrOnlyLoopback):
+		return "; " + icelink.LoopbackRemedy
+	}
+	return moveAdvice(from, l)
+}
 
 // moveAdvice returns the clause that tells how to give a link to another Ice server a new address. It is "" for other
 // links, whose errors contain their remedies. l may be nil.

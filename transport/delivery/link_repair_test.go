@@ -11,6 +11,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
+	"floe/transport/internal/icelink"
 )
 
 func TestMovedLinkSendsItsBacklogWithoutANewEvent(t *testing.T) {
@@ -71,6 +72,30 @@ func TestIceLinkThatIsDownNamesTheCommandThatMovesIt(t *testing.T) {
 			command, _, _ = strings.Cut(command, "`")
 			if !strings.Contains(status, "is down") || command != c.want {
 				t.Errorf("want the command %q in %s", c.want, status)
+			}
+		})
+	}
+}
+
+func TestIceLinkThatIsDownIsNotAdvisedToMoveIfThatCannotHelp(t *testing.T) {
+	for cause, want := range map[error]string{
+		icelink.ErrInactive:                     "icegridnode",
+		icelink.ErrOnlyLoopback:                 "Publish adapter",
+		errors.New(icelink.ErrInactive.Error()): "--replace",
+	} {
+		virtual.Test(t, func(t *testing.T) {
+			g := retryForeverGroup()
+			run := startRun(t, g, syncedConfig(t))
+			run.opener.setFail("topic.x", &Failure{Err: fmt.Errorf("%0*d: %w", maxErrorText, 0, cause)})
+			g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.x"}}})
+			run.publish(0, 1)
+			time.Sleep(2 * time.Second)
+
+			status := fmt.Sprint(run.Problems())
+			for _, advice := range []string{"icegridnode", "Publish adapter", "--replace"} {
+				if strings.Contains(status, advice) != (advice == want) {
+					t.Errorf("%v: want only the advice with %q in %s", cause, want, status)
+				}
 			}
 		})
 	}

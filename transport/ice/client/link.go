@@ -52,8 +52,10 @@ type link struct {
 	missingSince time.Time
 	// closedBy is the address that has closed the link's connection instead of replying; see preferOthers.
 	closedBy address
-	// connectFailed is set from a failed attempt to connect until the next request.
+	// connectFailed is set from the report of a failed or broken connection until the next request.
 	connectFailed bool
+	// onlyLoopback is set if the last lookup has found that the target publishes only loopback addresses for events.
+	onlyLoopback bool
 	// rechecking is set during a lookup that no event has caused. Such a lookup sets neither unregistered nor missingSince.
 	rechecking bool
 
@@ -106,8 +108,8 @@ func (s *link) Close() {
 	s.closeLocked()
 }
 
-// Recheck ends the outage of a link without events, if it had failed to connect and now succeeds. A connection proves
-// nothing about a target that has refused events. A failure is not reported, so it never removes the link.
+// Recheck ends the outage of a link without events, if its connection had failed and a new one succeeds. A connection
+// proves nothing about a target that has refused events. A failure is not reported, so it never removes the link.
 func (s *link) Recheck() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/transport/ice/proto"
+	"floe/transport/internal/icelink"
 )
 
 // locateTopic wraps resolveIceStorm. It passes on ErrNotRegistered only after that has lasted for the send timeout,
@@ -16,6 +17,7 @@ func (s *link) locateTopic(ctx context.Context) (route, error) {
 	r, err := s.resolveIceStorm(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.onlyLoopback = r.onlyLoopback
 	if !errors.Is(err, ErrNotRegistered) {
 		s.unregistered = time.Time{}
 		return r, err
@@ -64,7 +66,20 @@ func (s *link) resolveIceStorm(ctx context.Context) (route, error) {
 		addresses = slices.DeleteFunc(addresses, address.plain)
 	}
 	addresses = s.client.withoutOwn(ctx, addresses)
-	return route{target: proto.AppendTarget(nil, p.Identity, p.Facet), addresses: s.client.preferOthers(addresses, closedBy)}, nil
+	return route{
+		target:       proto.AppendTarget(nil, p.Identity, p.Facet),
+		addresses:    s.client.preferOthers(addresses, closedBy),
+		onlyLoopback: publishesOnlyLoopback(direct, addresses),
+	}, nil
+}
+
+// blameLoopback marks the failure of a link whose events go to this host, although its target may be on another. The caller
+// holds mu.
+func (s *link) blameLoopback(err error) error {
+	if !s.onlyLoopback {
+		return err
+	}
+	return fmt.Errorf("%w: %w", icelink.ErrOnlyLoopback, err)
 }
 
 // LinkTarget returns the proxy of a topic with the endpoints at which a link would call it now.

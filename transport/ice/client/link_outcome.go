@@ -135,7 +135,7 @@ func (s *link) handleNotExist(r *proto.Reply) {
 	if r.Status == proto.StatusObjectNotExist && s.origin == "" {
 		err = s.recordMissing(r.Err())
 	}
-	s.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
+	s.receiver.Fail(delivery.Failure{Class: classOf(err), Err: s.blameLoopback(err)})
 }
 
 // rewind gives up the messages in flight. The next request is sent alone.
@@ -204,5 +204,5 @@ func (s *link) handleUnknownOutcome(cause error) {
 		s.receiver.LogDoubtful(events, cause)
 		reportDropped(s.receiver, events, cause)
 	}
-	s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: fmt.Errorf("%w: %w", ErrDoubtful, cause)})
+	s.failConnection(delivery.Unreachable, fmt.Errorf("%w: %w", ErrDoubtful, cause))
 }

@@ -53,6 +53,46 @@ func TestLinkWithoutEventsIsDownUntilItsTargetReturns(t *testing.T) {
 	}
 }
 
+func TestLinkThatLosesItsLastEventInFlightIsDownUntilItsTargetReturns(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		far := asTopic(newServer(t, once("forward", holdReply)))
+		st := newFixture(t, Config{}, delivery.Config{})
+		st.group.linkTo(remoteTopic(far.server))
+		st.publish("doubtful")
+		time.Sleep(time.Second)
+		far.stop()
+		time.Sleep(time.Minute)
+		wantEqual(t, st.linkIsDown(), true)
+
+		back := asTopic(serverAt(t, far.address()))
+		time.Sleep(6 * time.Second)
+		wantEqual(t, st.linkIsDown(), false)
+		wantEqual(t, len(back.events()), 0)
+	})
+}
+
+func TestLinkRecoversIfItsEventExpiresBetweenClosedConnections(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		far := asTopic(newServer(t))
+		far.set(func(s *server) {
+			s.decide = func(r *proto.Request) action {
+				if string(r.Operation) == "forward" {
+					return closeGracefully
+				}
+				return replyOK
+			}
+		})
+		st := newExpiringLink(t, Config{}, remoteTopic(far.server))
+		st.publish("expires")
+		time.Sleep(3 * time.Second)
+		wantEqual(t, st.linkIsDown(), true)
+
+		far.set(always(replyOK))
+		time.Sleep(6 * time.Second)
+		wantEqual(t, st.linkIsDown(), false)
+	})
+}
+
 func TestLinkWithoutEventsStaysDownAfterARefusal(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		far := asTopic(newServer(t, always(crash)))

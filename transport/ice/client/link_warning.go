@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"floe/transport/ice/proto"
+	"floe/transport/internal/icelink"
 )
 
 // LinkWarning describes what a user would not expect of a link to topic, whose events go to the endpoints that its server
@@ -45,14 +46,18 @@ func plaintextWarning(topic *proto.Proxy, published []address) string {
 	return ""
 }
 
-// loopbackWarning also warns if the proxy has another address of this host, because other nodes may send events too.
 func loopbackWarning(topic *proto.Proxy, published []address) string {
-	given, _ := Selection{}.usable(topic) // an indirect proxy has none
-	if !slices.ContainsFunc(given, address.beyondLoopback) || slices.ContainsFunc(published, address.beyondLoopback) {
+	if !publishesOnlyLoopback(topic, published) {
 		return ""
 	}
-	return "the target publishes only loopback addresses for events, which no other host can reach; " +
-		"change the Endpoints or PublishedEndpoints of its Publish adapter"
+	return fmt.Sprintf("%v, which no other host can reach; %s", icelink.ErrOnlyLoopback, icelink.LoopbackRemedy)
+}
+
+// publishesOnlyLoopback reports whether a topic has an address beyond loopback, but none for its events. That address may
+// be one of this host, because other nodes may send events too.
+func publishesOnlyLoopback(topic *proto.Proxy, published []address) bool {
+	given, _ := Selection{}.usable(topic) // an indirect proxy has none
+	return slices.ContainsFunc(given, address.beyondLoopback) && !slices.ContainsFunc(published, address.beyondLoopback)
 }
 
 func (a address) beyondLoopback() bool {

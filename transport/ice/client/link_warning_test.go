@@ -1,8 +1,11 @@
 package client
 
 import (
+	"context"
+	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
@@ -59,4 +62,59 @@ func TestLinkWarningReportsAPublisherThatCannotBeLocated(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 	})
+}
+
+// wantLinkAdvice checks that the status has only one kind of advice for a link that is down.
+func (s *fixture) wantLinkAdvice(t *testing.T, want string) {
+	t.Helper()
+	status := strings.Join(s.Problems(), "\n")
+	for _, advice := range []string{"icegridnode", "Publish adapter", "--replace"} {
+		if strings.Contains(status, advice) != (advice == want) {
+			t.Errorf("want only the advice with %q in %q", want, status)
+		}
+	}
+}
+
+func TestLinkToAnInactiveServerIsNotAdvisedToMove(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newGridLink(t)
+		g.registry.set(returns(proto.Proxy{}))
+		g.publish("second")
+		time.Sleep(time.Second)
+		g.wantLinkAdvice(t, "icegridnode")
+	})
+}
+
+func TestLinkThatIsDownBlamesLoopbackOnlyWhileItsTargetRespondsElsewhere(t *testing.T) {
+	for name, tt := range map[string]struct {
+		host       string
+		atLoopback func(*server)
+		want       string
+	}{
+		"nothing listens":        {host: "far", atLoopback: (*server).stop, want: "Publish adapter"},
+		"another server listens": {host: "far", atLoopback: func(s *server) { s.set(always(replyObjectNotExist)) }, want: "Publish adapter"},
+		"a target on this host":  {host: "127.0.0.1", atLoopback: (*server).stop, want: "--replace"},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			local := newServer(t)
+			far := newServer(t, returns(proxyTo(proto.Twoway, local.endpoint())))
+			tt.atLoopback(local)
+			st := newFixture(t, Config{DiscardInterval: time.Minute}, delivery.Config{})
+			dial := st.client.dialContext
+			st.client.dialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+				return dial(ctx, network, strings.Replace(address, "far", "127.0.0.1", 1))
+			}
+
+			given := far.endpoint()
+			given.Host = tt.host
+			st.group.linkTo(remoteAt(proxyTo(proto.Twoway, given)))
+			st.publish("a")
+			time.Sleep(time.Second)
+			st.wantLinkAdvice(t, tt.want)
+
+			far.stop()
+			time.Sleep(10 * time.Second)
+			st.wantLinkAdvice(t, "--replace")
+		})
+	}
 }

@@ -56,7 +56,7 @@ func (s *link) peerRoute() (route, error) {
 	id := proto.Identity{Category: cluster, Name: strconv.FormatUint(uint64(s.remote.Topic), 10)}
 	gateways := appendPeerAddresses(nil, cluster, s.client.federation.GatewayAddresses(cluster))
 	s.rank(gateways)
-	r := route{proto.AppendTarget(nil, id, ""), gateways}
+	r := route{target: proto.AppendTarget(nil, id, ""), addresses: gateways}
 	if entrance, relays := s.client.entrance(cluster); !relays { // any address then has to stand for a node
 		r.addresses = appendPeerAddresses(gateways, cluster, s.client.config.PeerPorts.LinkAddresses(cluster))
 		preferNode(r.addresses, entrance)

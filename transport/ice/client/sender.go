@@ -37,6 +37,8 @@ type sender struct {
 type route struct {
 	target    []byte
 	addresses []address
+	// onlyLoopback is the result of publishesOnlyLoopback, for a link to another Ice server.
+	onlyLoopback bool
 }
 
 func (s *sender) queueState() *queueState { return &s.queue }
@@ -86,12 +88,8 @@ func (s *sender) connect() {
 			err = fmt.Errorf("connection to %s closed immediately", conn.address.hostPort())
 		}
 	}
-	l, isLink := s.self.(*link)
 	if err != nil {
-		if isLink {
-			l.connectFailed = true
-		}
-		s.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
+		s.failConnection(classOf(err), err)
 		return
 	}
 	s.conn, s.target, s.orphan = conn, target, orphan{}
@@ -99,10 +97,19 @@ func (s *sender) connect() {
 		s.receiver.AwaitAcks(conn.unacked.refresh)
 	}
 	s.receiver.Address(conn.address.hostPort())
-	if isLink {
+	if l, isLink := s.self.(*link); isLink {
 		l.goFirst()
 	}
 	conn.enqueue(s.self, nil)
+}
+
+// failConnection reports that a connection could not be made, or has broken. The caller holds mu.
+func (s *sender) failConnection(class delivery.Class, err error) {
+	if l, isLink := s.self.(*link); isLink {
+		l.connectFailed = true
+		err = l.blameLoopback(err)
+	}
+	s.receiver.Fail(delivery.Failure{Class: class, Err: err})
 }
 
 func (s *sender) find() (*conn, []byte, error) {
@@ -157,7 +164,7 @@ func (s *sender) reconnect(cause error) {
 	}
 	s.losses++
 	if s.losses > 1 {
-		s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: cause})
+		s.failConnection(delivery.Unreachable, cause)
 		return
 	}
 	s.schedule(nil)
