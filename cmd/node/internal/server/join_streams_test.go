@@ -61,6 +61,9 @@ func TestNodeThatJoinsAnotherClusterSendsItsEventsOnlyThere(t *testing.T) {
 
 	floetest.Eventually(t, floetest.Patience, func() error { return moving.cluster.Join(ctx, next.port.Advertised(), "test") })
 	floetest.Eventually(t, floetest.Patience, func() error { return interestedIn(moving, "next") })
+	if interestedIn(moving, "former") == nil {
+		t.Error("the former cluster still has a stream")
+	}
 	publish(moving, "joined")
 	expect(atNext, "joined")
 	publish(former, "local")
