@@ -39,7 +39,8 @@ func (r *Receiver) ailment() ailment {
 	return a
 }
 
-// waitsForMemory reports whether a queue group has workers, and would give them events if it were not for its ration.
+// waitsForMemory reports whether a queue group has workers, and makes no progress within its ration. A worker that answers
+// only complete batches looks as if it failed then.
 func (r *Receiver) waitsForMemory() bool {
 	if !r.hub.budget.store.Crowded() {
 		return false
@@ -47,7 +48,10 @@ func (r *Receiver) waitsForMemory() bool {
 	group := r.groupReport()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.repeatsFillRation(group) && !group.Full && !r.failures.failing()
+	if group.Full || r.failures.failing() {
+		return false
+	}
+	return r.repeatsFillRation(group) || r.isHeldByRation() && group.condition(false) != healthy
 }
 
 func (h *Hub) ailments() (all []ailment) {

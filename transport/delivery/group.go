@@ -73,8 +73,8 @@ func (a ailment) describeGroup() string {
 	case absent:
 		return who + " has no worker on a reachable node; its events wait until one connects, or until you remove it with floe group remove"
 	case rationed:
-		return who + " gets no new events before its deferred or failed ones are done, because unacknowledged events fill this node's " +
-			"queue memory; give the groups with slow workers a --prefetch, or raise --queue-memory"
+		return who + " gets no new events while it has 1 MiB of unacknowledged ones, because such events fill this node's queue memory; " +
+			"give the groups with slow workers a --prefetch, bring back absent workers, or raise --queue-memory"
 	}
 	what := "an event"
 	if a.blocked {

@@ -50,5 +50,8 @@ func (r *Receiver) recheckRation() {
 // repeatsFillRation reports whether a queue group's backlog waits, with no event at a worker, because the events that
 // await another attempt have used its ration.
 func (r *Receiver) repeatsFillRation(group GroupReport) bool {
-	return group.Waiting >= r.queue.inFlight && r.rationLeft() == 0 && r.queue.Waiting() > 0
+	return group.Waiting >= r.queue.inFlight && r.isHeldByRation()
 }
+
+// isHeldByRation reports whether events wait because the ration is used up.
+func (r *Receiver) isHeldByRation() bool { return r.rationLeft() == 0 && r.queue.Waiting() > 0 }

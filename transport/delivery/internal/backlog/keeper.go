@@ -14,7 +14,7 @@ import (
 var (
 	errSpoolOff  = errors.New("queue memory is full and the spool is off")
 	errSpoolFull = errors.New("queue memory and the spool are full")
-	errSpoolSlow = errors.New("queue memory is full and RMR messages arrive faster than the spool is written")
+	errSpoolSlow = errors.New("queue memory is full and events arrive faster than the spool is written")
 	errDiskLow   = errors.New("the spool takes more than half of the free disk space")
 	errDiskFull  = errors.New("queue memory and the disk are full")
 	errNoFit     = errors.New("queue memory is full and the events do not fit in the spool")
