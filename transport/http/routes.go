@@ -2,7 +2,6 @@ package http
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -57,11 +56,9 @@ func appResolver(v *fsm.View) func(endpoint string) string {
 	}
 	at := map[string]string{}
 	for _, a := range appaddr.OldestFirst(v.Apps) {
-		at[a.Name] = a.Name
-		_, port, err := net.SplitHostPort(a.Name)
-		for _, c := range a.Control {
-			if host, _, bad := net.SplitHostPort(c); err == nil && bad == nil {
-				at[net.JoinHostPort(host, port)] = a.Name
+		for _, endpoint := range appaddr.Endpoints(a) {
+			if endpoint != a.Endpoint() || a.Name == endpoint { // of several replicas, only the newest has their name
+				at[endpoint] = a.Name
 			}
 		}
 	}

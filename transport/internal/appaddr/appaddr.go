@@ -16,6 +16,25 @@ func OldestFirst(apps []fsm.App) []fsm.App {
 	return slices.SortedStableFunc(slices.Values(apps), func(a, b fsm.App) int { return cmp.Compare(a.Serial, b.Serial) })
 }
 
+// Endpoints returns the data endpoints that may lead to an application, without duplicates: first the name that it reports,
+// and then the host of each control address with the port in that name.
+func Endpoints(a fsm.App) []string {
+	all := []string{a.Endpoint()}
+	_, port, err := net.SplitHostPort(all[0])
+	if err != nil {
+		return all
+	}
+
+	for _, control := range a.Control {
+		host, _, err := net.SplitHostPort(control)
+		endpoint := net.JoinHostPort(host, port)
+		if err == nil && !slices.Contains(all, endpoint) {
+			all = append(all, endpoint)
+		}
+	}
+	return all
+}
+
 // IsListener reports whether an application was added by its control address, so that its data port is unknown.
 func IsListener(a fsm.App) bool { return a.Dialed && slices.Contains(a.Control, a.Name) }
 

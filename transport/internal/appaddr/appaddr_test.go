@@ -1,6 +1,7 @@
 package appaddr
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,6 +26,22 @@ func TestOnlyALaterRecordWithTheSameAddressesSucceeds(t *testing.T) {
 		}
 		if Succeeds(sorted[0], sorted[1]) {
 			t.Errorf("%s: the older record succeeds the newer one", name)
+		}
+	}
+}
+
+func TestEndpointsHaveTheDataPortOfTheName(t *testing.T) {
+	for name, test := range map[string]struct {
+		app  fsm.App
+		want []string
+	}{
+		"a name":       {fsm.App{Name: "kpi:4560", Control: []string{"10.0.0.1:4561", "kpi:4561", "10.0.0.1:4571"}}, []string{"kpi:4560", "10.0.0.1:4560"}},
+		"a replica":    {fsm.App{Name: "kpi:4560@[::1]:4561", Control: []string{"[::1]:4561"}}, []string{"kpi:4560", "[::1]:4560"}},
+		"no data port": {fsm.App{Name: "kpi", Control: []string{"10.0.0.1:4561"}}, []string{"kpi"}},
+		"no address":   {fsm.App{Name: "kpi:4560", Control: []string{"x"}}, []string{"kpi:4560"}},
+	} {
+		if got := Endpoints(test.app); !slices.Equal(got, test.want) {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 	}
 }

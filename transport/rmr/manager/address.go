@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"floe/fsm"
+	"floe/transport/internal/appaddr"
 )
 
 // addressBook finds apps by control address or data endpoint. It builds each index on first use.
@@ -63,7 +64,7 @@ func (b *addressBook) receiving(endpoint string) []string {
 	b.indexEndpoints.Do(func() {
 		b.byEndpoint = map[string][]string{}
 		for _, a := range b.apps {
-			for _, e := range slices.Compact(slices.Sorted(slices.Values(endpointsOf(a.Name, a.Control)))) {
+			for _, e := range appaddr.Endpoints(a) {
 				b.byEndpoint[e] = append(b.byEndpoint[e], a.Name)
 			}
 		}
@@ -95,7 +96,7 @@ func (m *Manager) Connected(ctx context.Context) map[string]bool {
 	v, connected := m.cfg.Group.View(), map[string]bool{}
 	for _, status := range m.AllApps(ctx) {
 		if a, known := v.App(status.Name); known && status.Connected {
-			for _, endpoint := range endpointsOf(a.Name, a.Control) {
+			for _, endpoint := range appaddr.Endpoints(a) {
 				connected[endpoint] = true
 			}
 		}

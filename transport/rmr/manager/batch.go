@@ -56,6 +56,8 @@ func BatchProposals(g Group) func(ctx context.Context, op fsm.Op, from string) (
 func (b *batcher) propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
 	var update fsm.UpdateApps
 	switch o := op.(type) {
+	case fsm.UpdateApps:
+		update = o
 	case fsm.RegisterApp:
 		update.Register = []fsm.RegisterApp{o}
 	case fsm.AckApps:

@@ -206,7 +206,7 @@ func (d *driver) perform(a action) {
 	case reportLostTombstones:
 		m.log.Warn(deletedMEIDsHint, "app", name)
 	case reportMove:
-		m.warnings.WarnOf(name, "app requests from another address: its earlier process is served while it stays connected",
+		m.warnings.WarnOf(name, "app requests from another address: its earlier process is served if floe can reach it",
 			"app", name, "peer", a.request.conn.remote, "address", a.request.control, "before", a.before)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"floe/fsm"
+	"floe/transport/internal/appaddr"
 )
 
 // This file decides who has answered a dial, because a remembered address may have passed to another process. See "Who
@@ -35,7 +36,7 @@ func (who identity) isStranger() bool { return who.kind == otherApp || who.kind 
 
 // whoAnswered identifies the peer of c by its acknowledgements.
 func (s *session) whoAnswered(v *fsm.View, c *connState) identity {
-	host := hostOf(c.source.name)
+	host := appaddr.Host(c.source.name)
 	if c.accepted || s.listenOnly || host == "" {
 		return identity{}
 	}
@@ -57,7 +58,7 @@ func (s *session) whoAnswered(v *fsm.View, c *connState) identity {
 
 	switch {
 	case who.kind != standIn:
-	case c.foreign && !s.expectsOther(v, c.address) && !isListenOnly(v, c.source.name):
+	case c.foreign && !expectsOther(v, s.record(), c.address) && !isListenOnly(v, c.source.name):
 		return identity{foreignApp, host}
 	case hasHostName(c.address):
 		return identity{} // the app's name leads to this process, whatever it calls itself
@@ -65,20 +66,20 @@ func (s *session) whoAnswered(v *fsm.View, c *connState) identity {
 	return who
 }
 
-// expectsOther reports whether the listeners or the RIC inventory have a listen-only app at one of the session's
+// expectsOther reports whether the listeners or the RIC inventory have a listen-only app at one of an app's control
 // addresses. That app has no record while this one has the address.
-func (s *session) expectsOther(v *fsm.View, address string) bool {
+func expectsOther(v *fsm.View, a fsm.App, address string) bool {
 	if slices.Contains(v.Listeners, address) {
 		return true
 	}
 
 	programs := v.Routes.Facts.Programs()
-	first, _ := slices.BinarySearch(programs, net.JoinHostPort(hostOf(address), ""))
+	first, _ := slices.BinarySearch(programs, net.JoinHostPort(appaddr.Host(address), ""))
 	for _, endpoint := range programs[first:] {
 		if fsm.ControlAddress(endpoint) != address {
 			break
 		}
-		if !slices.Contains(endpointsOf(s.name, s.control), endpoint) {
+		if !slices.Contains(appaddr.Endpoints(a), endpoint) {
 			return true
 		}
 	}
@@ -108,12 +109,6 @@ func (c *connState) resemblance(control []string) (points int) {
 func (s *session) mayReach(successor []string) bool {
 	c := s.conn
 	return slices.Contains(successor, c.address) && c.resemblance(successor) >= c.resemblance(s.control)
-}
-
-// hostOf returns the host of HOST:PORT, or "".
-func hostOf(address string) string {
-	host, _, _ := net.SplitHostPort(address)
-	return host
 }
 
 // strangerError is the failure of a dial that another process has answered.

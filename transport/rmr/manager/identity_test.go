@@ -15,6 +15,7 @@ import (
 	"floe/routing/derive"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
+	"floe/transport/internal/appaddr"
 	"floe/transport/rmr/proto"
 )
 
@@ -247,7 +248,7 @@ func TestReplicaStaysIfOnlyItsProxyRefuses(t *testing.T) {
 		m := serve(t, g)
 		startServed(t, m.address, onHost(t, "kpi", "10.0.0.1"))
 		refuse := memnet.Of(t).Blackhole("10.0.0.2:4561")
-		g.must(t, fsm.RegisterApp{Name: "kpi:4560@10.0.0.9:4561", Node: "n1", Control: []string{"10.0.0.9:4561", "10.0.0.2:4561"}})
+		g.must(t, fsm.RegisterApp{Name: "kpi:4560@10.0.0.9:4561", Node: "n1", Control: []string{"10.0.0.9:4561", "10.0.0.2:4561"}, Time: 1})
 		time.Sleep(time.Minute)
 		wantStates(t, m, "kpi:4560 current", "kpi:4560@10.0.0.9:4561 unreachable")
 
@@ -264,7 +265,7 @@ func TestLastReplicaDoesNotGiveWayToAVanishedOne(t *testing.T) {
 		g.must(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "kpi:4560"}}})
 		m := serve(t, g, resolving("kpi", "10.0.0.3"))
 		memnet.Of(t).Blackhole("10.0.0.2:4561")
-		g.must(t, fsm.RegisterApp{Name: "kpi:4560@10.0.0.2:4561", Node: "n1", Control: []string{"10.0.0.2:4561"}})
+		g.must(t, fsm.RegisterApp{Name: "kpi:4560@10.0.0.2:4561", Node: "n1", Control: []string{"10.0.0.2:4561"}, Time: 1})
 		startServed(t, m.address, onHost(t, "kpi", "10.0.0.1"), func(c *rmrapp.Config) { c.Control = "10.0.0.1:4571" }).Close()
 		time.Sleep(time.Minute)
 		if got := m.Problems(); len(got) != 1 {
@@ -348,7 +349,7 @@ func runProxy(t *testing.T, address, target string) {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	l := memnet.ListenAt(t, address)
-	network := hostNetwork{memnet.Of(t), hostOf(address)}
+	network := hostNetwork{memnet.Of(t), appaddr.Host(address)}
 	pass := func(to, from net.Conn) {
 		defer context.AfterFunc(t.Context(), func() { _ = from.Close() })()
 		_, _ = io.Copy(to, from)

@@ -1,13 +1,13 @@
 package manager
 
 import (
-	"net"
 	"slices"
 	"strings"
 
 	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/transport/internal/appaddr"
 	"floe/transport/internal/brief"
 )
 
@@ -15,28 +15,12 @@ import (
 // and the alarm manager, request a table without being in any list, and rtmgr serves them.
 const platformPrefix = "service-ricplt-"
 
-// endpointsOf returns the data endpoints that may lead to an app: its name, and the host of each control address with
-// the port in its name.
-func endpointsOf(name string, control []string) []string {
-	all := []string{endpointOf(name)}
-	_, port, err := net.SplitHostPort(all[0])
-	if err != nil {
-		return all
-	}
-	for _, address := range control {
-		if host, _, err := net.SplitHostPort(address); err == nil {
-			all = append(all, net.JoinHostPort(host, port))
-		}
-	}
-	return all
-}
-
 // isKnown reports whether an app belongs to the RIC's platform, is in its inventory, or was added as a listener.
 func isKnown(v *fsm.View, name string, control []string) bool {
 	announced := func(endpoint string) bool { return isAnnounced(v, endpoint) }
 	listener := func(address string) bool { return slices.Contains(v.Listeners, address) }
-	return strings.HasPrefix(name, platformPrefix) || slices.ContainsFunc(endpointsOf(name, control), announced) ||
-		slices.ContainsFunc(control, listener)
+	endpoints := appaddr.Endpoints(fsm.App{Name: name, Control: control})
+	return strings.HasPrefix(name, platformPrefix) || slices.ContainsFunc(endpoints, announced) || slices.ContainsFunc(control, listener)
 }
 
 // unwanted reports whether the session must not dial its app, which may have restarted on its seed file.
@@ -68,7 +52,7 @@ func refOf(a fsm.App) fsm.AppRef { return fsm.AppRef{Name: a.Name, Serial: a.Ser
 // this node, only the inventory's exceptions show that.
 func (m *Manager) wasUndeployed(v *fsm.View, a fsm.App) bool {
 	_, seen := m.undeployed.Load(refOf(a))
-	endpoints := endpointsOf(a.Name, a.Control)
+	endpoints := appaddr.Endpoints(a)
 	return seen || slices.ContainsFunc(v.Routes.Facts.Exceptions(), func(e derive.Exception) bool {
 		undeployment := e.Item.Kind == derive.XAppItem || e.State == derive.Orphaned
 		return undeployment && slices.Contains(endpoints, e.Item.Endpoint)
@@ -78,7 +62,7 @@ func (m *Manager) wasUndeployed(v *fsm.View, a fsm.App) bool {
 // hasForgottenSubscription reports whether an app of the RIC inventory has a subscription that lost its routes when the
 // app was forgotten.
 func hasForgottenSubscription(v *fsm.View, a fsm.App) bool {
-	endpoints := endpointsOf(a.Name, a.Control)
+	endpoints := appaddr.Endpoints(a)
 	return slices.ContainsFunc(v.Routes.Facts.Exceptions(), func(e derive.Exception) bool {
 		return e.State == derive.Orphaned && slices.Contains(endpoints, e.Item.Endpoint) && isAnnounced(v, e.Item.Endpoint)
 	})

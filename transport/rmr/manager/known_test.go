@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/fsm"
 	"floe/routing/derive"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
@@ -46,36 +47,33 @@ func cutOffReplica(t *testing.T, g *fakeNode, m *testManager) (*rmrapp.App, func
 	return older, heal
 }
 
-func TestKnownOnlySparesASeedFileAtAVanishedReplicasAddress(t *testing.T) {
-	for name, restarts := range map[string]bool{"the node runs": false, "the node restarts": true} {
-		memnet.Run(t, name, func(t *testing.T) {
-			g := newFakeNode(t)
-			g.load(t, "mse|100|-1|a:1")
-			m := serve(t, g, knownOnly)
-			older, heal := cutOffReplica(t, g, m)
-			older.Close()
-			g.load(t, "mse|100|-1|b:1")
-			time.Sleep(30 * time.Second)
+func TestKnownOnlySparesASeedFileAtAForgottenReplicasAddress(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		m := serve(t, g, knownOnly)
+		older, heal := cutOffReplica(t, g, m)
+		older.Close()
+		time.Sleep(time.Minute)
+		vanished, _ := g.View().App("kpi:4560@10.0.0.1:4561")
+		g.must(t, fsm.ForgetApps{Apps: []fsm.AppRef{refOf(vanished)}})
+		time.Sleep(time.Minute)
 
-			successor := start(t, m.address, onHost(t, "rc", "10.0.0.1"), seeded)
-			heal()
-			if restarts {
-				m.halt()
-				m = serve(t, g, knownOnly)
-			}
-			time.Sleep(time.Minute)
-			wantRoute(t, successor, "seed:1")
-			wantStates(t, m, "kpi:4560 current")
-		})
-	}
+		successor := start(t, m.address, onHost(t, "rc", "10.0.0.1"), seeded)
+		heal()
+		time.Sleep(time.Minute)
+		wantRoute(t, successor, "seed:1")
+		wantStates(t, m, "kpi:4560 current")
+	})
 }
 
-func TestKnownOnlyKeepsAReplicaThatIsNotBothSilentAndOutlived(t *testing.T) {
+func TestKnownOnlyKeepsAReplicaThatIsCutOff(t *testing.T) {
 	for name, c := range map[string]struct {
 		outlived bool
 		cut      time.Duration
 	}{
 		"short cut": {outlived: true, cut: 5 * time.Second},
+		"long cut":  {outlived: true, cut: 10 * time.Minute},
 		"no change": {cut: time.Minute},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {

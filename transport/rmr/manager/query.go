@@ -45,7 +45,7 @@ func (s *session) planQueries(in *inputs, address string) queryState {
 		wait = 0
 	case in.view.Routes.State().Table.Len() > maxQueriedRoutes:
 		wait = 0
-	case failedBefore && !s.expectsOther(in.view, address):
+	case failedBefore && !expectsOther(in.view, s.record(), address):
 		wait = newcomerTime
 	case in.view.Routes.MapOnly: // no app of this cluster answers, so each failover would take the whole time
 		wait = queryInterval

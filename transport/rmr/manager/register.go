@@ -18,6 +18,7 @@ import (
 	"floe/cluster/atomicfile"
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/transport/internal/appaddr"
 	"floe/transport/internal/listen"
 )
 
@@ -49,7 +50,7 @@ func (m *Manager) startRegistration(p pending, c *conn) registrationTask {
 		}
 		backoff := wake.Backoff{Min: time.Second, Max: maxRetryDelay}
 		for ctx.Err() == nil {
-			result, err := m.propose(ctx, 10*time.Second, p.op(m.node), "rtg "+c.remote)
+			result, err := m.propose(ctx, 10*time.Second, p.op(m.cfg.Group.View(), m.node), "rtg "+c.remote)
 			if err == nil {
 				t.committed <- result.Serial
 				return
@@ -114,11 +115,38 @@ type pending struct {
 	Name    string   `json:"name"`
 	Control []string `json:"control"`
 	Time    int64    `json:"time"`
+
+	yielded bool // the earlier process of this name has kept its connection, and registers as a replica by itself
 }
 
-func (p pending) op(node string) fsm.RegisterApp {
-	return fsm.RegisterApp{Name: p.Name, Control: p.Control, Node: node, Time: p.Time}
+// op returns the registration. It replaces the record of an earlier process, which may still run although no node is
+// connected to it, as during a failover. So that process continues as a replica, until a round of dials fails.
+func (p pending) op(v *fsm.View, node string) fsm.Op {
+	own := fsm.RegisterApp{Name: p.Name, Control: p.Control, Node: node, Time: p.Time}
+	earlier, known := v.App(p.Name)
+	if !known || p.yielded || !mayRunBeside(earlier, p.Control) || v.Version < fsm.Version4 || len(v.Apps) >= fsm.MaxApps {
+		return own
+	}
+
+	name, control := asReplica(p.Name, earlier.Control, p.Control)
+	_, exists := v.App(name)
+	// A listen-only app that is expected at the address gets a record of its own, which also serves the earlier process.
+	if exists || slices.ContainsFunc(control, func(address string) bool { return expectsOther(v, earlier, address) }) {
+		return own
+	}
+	return fsm.UpdateApps{Register: []fsm.RegisterApp{{Name: name, Control: control, Node: earlier.Node}, own}}
 }
+
+// mayRunBeside reports whether an app has requested its table from an IP address that its successor lacks.
+func mayRunBeside(a fsm.App, successor []string) bool {
+	return !a.Dialed && slices.ContainsFunc(a.Control, func(address string) bool {
+		sameHost := func(other string) bool { return appaddr.Host(other) == appaddr.Host(address) }
+		return !hasHostName(address) && !slices.ContainsFunc(successor, sameHost)
+	})
+}
+
+// isPresumed reports whether pending.op has kept a record as a replica, and its process has not shown itself since.
+func isPresumed(a fsm.App) bool { return a.Name != a.Endpoint() && a.Asked == 0 && a.Acked == 0 }
 
 // keepPending stores a registration on disk unless it is committed within commitWait. It calls stored once the response
 // may be sent. It deletes the file when ctx is done, unless the node is stopping.
@@ -212,6 +240,6 @@ func (m *Manager) commitPending(ctx context.Context, p pending) error {
 		}
 		p.Name, p.Control = asReplica(p.Name, p.Control, a.Control)
 	}
-	_, err = m.cfg.Group.Propose(ctx, p.op(m.node), origin)
+	_, err = m.cfg.Group.Propose(ctx, p.op(v, m.node), origin)
 	return err
 }

@@ -127,10 +127,9 @@ func controlAddresses(c *conn, msg *proto.Message) []string {
 
 // endpointOf returns an app's name without the "@ADDRESS" suffix of a replica.
 //
-//  Replicas are processes that request a table under one name from different addresses, like the pods of a Deployment.
+// Replicas are processes that request a table under one name from different addresses, like the pods of a Deployment.
 // The process that requested last has the plain name, so an app that moves leaves no stale record behind. An earlier
-// process that is still connected is renamed to NAME@ADDRESS.
-
+// process that is still connected, or that floe can dial, is renamed to NAME@ADDRESS.
 func endpointOf(name string) string { return fsm.App{Name: name}.Endpoint() }
 
 // asReplica returns the new name and control addresses of an app whose name a newer process has taken. successor lists

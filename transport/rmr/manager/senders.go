@@ -6,6 +6,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/transport/internal/appaddr"
 )
 
 // senders indexes the sender names that route entries are restricted to, and records which names belong to registered
@@ -82,7 +83,7 @@ func (s *senders) matching(name string, control []string) []string {
 	if len(s.all) == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(endpointsOf(name, control), func(sender string) bool { return !s.all[sender] })
+	return slices.DeleteFunc(appaddr.Endpoints(fsm.App{Name: name, Control: control}), func(sender string) bool { return !s.all[sender] })
 }
 
 // restricts reports whether key has sender-restricted entries.
@@ -94,7 +95,7 @@ func (s *senders) restricts(key routing.Key) bool {
 // onHosts returns the sender names of registered apps with one of the given hosts.
 func (s *senders) onHosts(hosts ...string) (names []string) {
 	for name := range s.known {
-		if slices.Contains(hosts, hostOf(name)) {
+		if slices.Contains(hosts, appaddr.Host(name)) {
 			names = append(names, name)
 		}
 	}
@@ -119,7 +120,7 @@ func (s *session) audience(in *inputs, snapshots ...*snapshot) audience {
 			to.own = append(to.own, snap.senders.matching(a.Name, a.Control)...)
 		}
 		if c.peer.kind == standIn {
-			to.own = append(to.own, snap.senders.onHosts(c.peer.name, hostOf(c.source.ip))...)
+			to.own = append(to.own, snap.senders.onHosts(c.peer.name, appaddr.Host(c.source.ip))...)
 		}
 	}
 	return to

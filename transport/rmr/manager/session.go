@@ -149,6 +149,9 @@ func (s *session) step(in *inputs, ev event) []action {
 	return s.actions
 }
 
+// record returns the app's name and control addresses, which the state may not have yet.
+func (s *session) record() fsm.App { return fsm.App{Name: s.name, Control: s.control} }
+
 func (s *session) emit(a action) { s.actions = append(s.actions, a) }
 
 // mayPush reports whether this node may send the app an unsolicited table.
@@ -181,7 +184,7 @@ func (s *session) onReconcile(in *inputs) {
 		s.serial = a.Serial
 		s.commitAck()
 		if !slices.Equal(a.Control, s.control) {
-			s.register(in)
+			s.register(in, false)
 		}
 	default:
 		s.takeOver(in)
@@ -201,7 +204,7 @@ func (s *session) takeOver(in *inputs) {
 	s.status = status{address: first(a.Control), acked: a.Acked, promptAcks: s.status.promptAcks}
 	s.switched = in.view.Distribution.Switched
 	// Tombstones wait only for the apps in the state, and this process may have got a table before it was added.
-	if pruned := in.view.Routes.FirstPruned; pruned != 0 && pruned < a.Serial && a.Acked == 0 {
+	if pruned := in.view.Routes.FirstPruned; pruned != 0 && pruned < a.Serial && a.Acked == 0 && !isPresumed(a) {
 		s.status.mayHoldDeleted = true
 		s.emit(reportLostTombstones{})
 	}
@@ -217,7 +220,7 @@ func (s *session) onRequest(in *inputs, r *tableRequest) {
 	if r.conn == s.conn {
 		return // a repeated request: the response is pending or already on its way
 	}
-	s.yieldOrRelease(in, r.control)
+	yielded := s.yieldOrRelease(in, r.control)
 	if in.known && !in.app.Dialed && !slices.Equal(in.app.Control, r.control) {
 		s.emit(reportMove{r, in.app.Control})
 	}
@@ -230,7 +233,7 @@ func (s *session) onRequest(in *inputs, r *tableRequest) {
 	s.progress, s.retry = progress{}, retryState{}
 	s.status = status{address: first(r.control), connected: true, promptAcks: s.status.promptAcks}
 	s.switched = in.view.Distribution.Switched
-	s.register(in)
+	s.register(in, yielded)
 }
 
 // onStop releases the connection. If this session may have overwritten another node's table, it asks for a resend.
@@ -264,21 +267,23 @@ func (s *session) release() {
 // yieldOrRelease gives up the connection because another process has taken the app's name. successor lists the control
 // addresses of the new process. If the connection leads to an older process that is still alive, the older process
 // keeps the connection and is served as a replica.
-func (s *session) yieldOrRelease(in *inputs, successor []string) {
+func (s *session) yieldOrRelease(in *inputs, successor []string) (yielded bool) {
 	if s.conn == nil || in.connClosed || s.listenOnly || in.view.Version < fsm.Version4 ||
 		slices.Equal(s.control, successor) || s.mayReach(successor) {
 		s.release()
-		return
+		return false
 	}
-	if s.conn.peer.kind == standIn && s.expectsOther(in.view, s.conn.address) {
+	if s.conn.peer.kind == standIn && expectsOther(in.view, s.record(), s.conn.address) {
 		s.release() // it now gets a record of its own
-		return
+		return false
 	}
 	if name, control := asReplica(s.name, s.control, successor); name != s.name {
 		s.emit(yieldConn{s.conn, name, control})
 		s.becomeDisconnected()
+		return true
 	}
 	s.release()
+	return false
 }
 
 // onConnLost counts a dial as failed if its connection closes before any response. A proxy does that if it has no backend,
@@ -324,9 +329,10 @@ type registration struct {
 
 // register starts to commit the registration that assigns the app to this node. The app gets its response even if that
 // commit is delayed; see responseDelay.
-func (s *session) register(in *inputs) {
+func (s *session) register(in *inputs, yielded bool) {
 	s.reg = &registration{since: in.view.Index + in.view.Shift, respondBy: in.now.Add(responseWait)}
 	p := pending{Cluster: in.view.ClusterID, Since: s.reg.since, Name: s.name, Control: s.control, Time: in.now.UnixNano()}
+	p.yielded = yielded
 	s.emit(startRegistration{p, s.conn})
 }
 

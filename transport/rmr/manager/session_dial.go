@@ -15,8 +15,6 @@ const (
 	firstRedial = 100 * time.Millisecond
 	// listenOnlyRedial is the longest delay between rounds for a listen-only app, which cannot start without a table.
 	listenOnlyRedial = 2 * time.Second
-	// replicaGrace is how long an outlived replica may be unreachable with KnownOnly; see presumedGone.
-	replicaGrace = 15 * time.Second
 )
 
 // dialState schedules the attempts to reach an app. One round tries each control address once.
@@ -246,7 +244,7 @@ func (s *session) forgetIfGone(in *inputs) {
 		reason = "no sign of life for " + s.cfg.Expire.String()
 	case s.unwanted(in):
 		reason = "it is not in the RIC inventory"
-	case s.dialer.delay > 0 && (s.superseded(in) || s.presumedGone(in)): // all its addresses have been tried
+	case s.dialer.delay > 0 && (s.superseded(in) || isPresumed(in.app)): // all its addresses have been tried
 		reason = "unreachable, and another process has its name"
 	default:
 		return
@@ -266,10 +264,4 @@ func (s *session) superseded(in *inputs) bool {
 	return slices.ContainsFunc(in.view.Replicas(in.app.Endpoint()), func(a fsm.App) bool {
 		return a.Name != s.name && (a.Name == a.Endpoint() || a.Acked >= in.app.Acked)
 	})
-}
-
-// presumedGone reports whether KnownOnly gives up a silent replica. An app on a seed file may get the replica's address,
-// and does not answer a query, so only dialing no more keeps the tables from it.
-func (s *session) presumedGone(in *inputs) bool {
-	return s.cfg.KnownOnly && in.now.Sub(s.lastSeen) >= replicaGrace && hasNewerReplica(in.view, in.app)
 }

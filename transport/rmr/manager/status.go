@@ -48,7 +48,8 @@ type AppStatus struct {
 	StandIn string `json:"stand_in,omitempty"`
 }
 
-// unreachablePrefix starts the Error of an app that dials do not reach. The trace's ownerDisconnection goes by it.
+// unreachablePrefix starts the Error of an app that dials do not reach. It must not change: Manager.Unreachable
+// decides wait=applied by it, also in the reports of other nodes and releases, and the trace's ownerDisconnection goes by it.
 const unreachablePrefix = "unreachable: "
 
 // status is a session's contribution to AppStatus.

@@ -51,7 +51,7 @@ func servedSenders(apps []fsm.App) func(sender string) bool {
 		if appaddr.IsListener(a) {
 			hosts[appaddr.Host(a.Name)] = true
 		}
-		for _, endpoint := range endpointsOf(a.Name, a.Control) {
+		for _, endpoint := range appaddr.Endpoints(a) {
 			endpoints[endpoint] = true
 		}
 	}

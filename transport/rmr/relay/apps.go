@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -78,19 +77,7 @@ func (a *apps) claimHost(host netip.Addr, one *app) {
 }
 
 func newApp(from fsm.App) *app {
-	one := &app{record: from, name: from.Endpoint(), endpoints: []string{from.Endpoint()}}
-	_, port, err := net.SplitHostPort(one.name)
-	if err != nil {
-		return one
-	}
-	for _, control := range from.Control {
-		host, _, err := net.SplitHostPort(control)
-		endpoint := net.JoinHostPort(host, port)
-		if err == nil && !slices.Contains(one.endpoints, endpoint) {
-			one.endpoints = append(one.endpoints, endpoint)
-		}
-	}
-	return one
+	return &app{record: from, name: from.Endpoint(), endpoints: appaddr.Endpoints(from)}
 }
 
 // origin describes the sender that a message's header names.

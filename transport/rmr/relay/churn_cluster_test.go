@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -37,6 +38,7 @@ type ricNode struct {
 	handlers sync.Map
 	manager  *manager.Manager
 	stop     func()
+	killed   atomic.Bool
 }
 
 func newRIC(t *testing.T, l *lan, name string, number int) *ric {
@@ -87,6 +89,13 @@ func (n *ricNode) start() {
 	}
 }
 
+// kill stops the node without a word to the leader.
+func (n *ricNode) kill() {
+	n.killed.Store(true)
+	n.stop()
+	n.killed.Store(false)
+}
+
 func (n *ricNode) ID() string                     { return n.id }
 func (n *ricNode) LeaderID() string               { return "n1" }
 func (n *ricNode) IsLeader() bool                 { return n.id == "n1" }
@@ -98,7 +107,7 @@ func (n *ricNode) Handle(method string, h peerHandler) { n.handlers.Store(method
 
 func (n *ricNode) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
 	for _, other := range n.nodes {
-		if h, runs := other.handlers.Load(method); runs && other.id == node {
+		if h, runs := other.handlers.Load(method); runs && other.id == node && !n.killed.Load() {
 			return h.(peerHandler)(ctx, n.id, body)
 		}
 	}

@@ -22,7 +22,8 @@ func (w *churn) step() {
 	c := draw(w, []*ric{w.rics[0], w.rics[0], w.rics[1]})
 	if len(w.running) < 2 || w.random.IntN(5) < 3 {
 		draw(w, []func(*ric){
-			w.startRequesting, w.startRequesting, w.startRequesting, w.startPassive, w.changeRoutes, w.restartNode,
+			w.startRequesting, w.startRequesting, w.startRequesting, w.startReplicaInFailover, w.startPassive,
+			w.changeRoutes, w.restartNode,
 		})(c)
 		return
 	}
@@ -45,17 +46,36 @@ func (w *churn) freeAddress() string {
 }
 
 func (w *churn) startRequesting(c *ric) {
-	name := c.name + "-" + draw(w, requestingNames)
+	w.request(c, c.name+"-"+draw(w, requestingNames), draw(w, c.nodes))
+}
+
+// startReplicaInFailover kills the node that serves an application, and starts a namesake before another node has taken over.
+func (w *churn) startReplicaInFailover(c *ric) {
+	i := slices.IndexFunc(w.running, func(p *process) bool { return p.ric == c && p.record() == p.ID() })
+	if i < 0 {
+		return
+	}
+	sibling := w.running[i]
+	serving, other := c.nodes[0], c.nodes[1]
+	if record, _ := c.View().App(sibling.ID()); record.Node == other.id {
+		serving, other = other, serving
+	}
+
+	w.note("%s is killed", serving.host.name)
+	serving.kill()
+	w.request(c, sibling.host.name, other)
+	time.Sleep(draw(w, []time.Duration{0, 5 * time.Second}))
+	serving.start()
+}
+
+// request starts an application that requests its table from a node.
+func (w *churn) request(c *ric, name string, node *ricNode) {
 	ip := w.freeAddress()
-	// An earlier process of the name keeps a record only if it is connected, and that record has only its first address.
+	// An earlier process of the name keeps a record only if floe can reach it, and that record has only its first address.
 	if ip == "" || w.anyRunning(func(p *process) bool { return p.host.name == name && (p.host.cut || p.renumbered()) }) {
 		return
 	}
-	if w.anyRunning(func(p *process) bool { return p.host.name == name }) {
-		time.Sleep(2 * keepAliveTime)
-	}
 
-	node := draw(w, c.nodes)
 	w.note("%s starts at %s, and requests from %s", name, ip, node.id)
 	w.start(c, name, ip, node.host.ip+":4561")
 }

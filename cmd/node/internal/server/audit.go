@@ -44,12 +44,17 @@ func newChanges() *prometheus.HistogramVec {
 // Propose makes a change. A change in several parts is logged only with its last part, and changes that the node makes
 // on its own are not logged.
 func (a audited) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
-	if fsm.OriginOf(op) == fsm.OriginNode {
+	requested := op
+	if update, ok := op.(fsm.UpdateApps); ok && len(update.Register) > 0 {
+		requested = update.Register[len(update.Register)-1] // the others keep the application's earlier process
+	}
+	if fsm.OriginOf(requested) == fsm.OriginNode {
 		return a.propose(ctx, op, from)
 	}
+
 	begun := time.Now()
 	result, err := a.propose(ctx, op, from)
-	a.record(op, from, begun, result, err)
+	a.record(requested, from, begun, result, err)
 	return result, err
 }
 

@@ -1,0 +1,35 @@
+package server
+
+import (
+	"strings"
+	"testing"
+
+	"floe/fsm"
+	"floe/scripts/floetest"
+	"floe/scripts/floetest/syncbuf"
+)
+
+func TestRegistrationThatKeepsAnEarlierProcessIsAudited(t *testing.T) {
+	var log syncbuf.Buffer
+	config := singleNodeConfig(t, map[string]string{"peer": ":0"})
+	config.LogOutput = &log
+	n := runConfiguredNode(t, config)
+
+	registration := fsm.UpdateApps{Register: []fsm.RegisterApp{{Name: "kpi:4560@earlier:4561"}, {Name: "kpi:4560"}}}
+	for _, op := range []fsm.Op{fsm.UpdateApps{}, registration} {
+		floetest.Eventually(t, floetest.Patience, func() error {
+			_, err := n.audited().Propose(t.Context(), op, "rtg client")
+			return err
+		})
+	}
+
+	var lines []string
+	for line := range strings.Lines(log.String()) {
+		if strings.Contains(line, `from="rtg client"`) {
+			lines = append(lines, line)
+		}
+	}
+	if len(lines) != 1 || !strings.Contains(lines[0], "register app") || strings.Contains(lines[0], "earlier") {
+		t.Errorf("audit lines = %q, want one of the application that has requested", lines)
+	}
+}
