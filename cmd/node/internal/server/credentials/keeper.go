@@ -4,7 +4,7 @@
 // A subscription belongs to no connection, so each node checks the certificates in its replica. When all of a
 // subscription's certificates have expired or lost their CA, the node withholds its events, which needs no quorum. It
 // then asks the subscriber's ssl endpoint for a renewed certificate, and otherwise proposes the removal. A subscription of a
-// durable topic first waits for a renewal; see fsm.EndSubscriptions.Ends.
+// durable topic first waits for a renewal, for its policy's Keep of running time; see lapses.
 //
 // Removal needs proof, so that one node's clock or CA file cannot destroy subscriptions: a certificate must have expired
 // on every node that responds, and a CA must be missing on every member. Start reading at [Keeper.Run].
@@ -43,6 +43,7 @@ const (
 // Cluster is the part of *cluster.Node that a Keeper uses.
 type Cluster interface {
 	peercall.Peers
+	Read(ctx context.Context) (*fsm.View, error)
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 }
 
@@ -128,20 +129,22 @@ func (k *Keeper) Run(ctx context.Context) error {
 	defer changing.Wait()
 	var busy atomic.Bool
 	var all certified
+	var seen lapses
 	for running := true; running; running = wake.After(ctx, checkEvery) {
 		if g := k.Cluster.View().Graph; g != all.graph {
 			all = findCertified(g)
 		}
 		suspected, proven := k.judge(ctx, all)
+		seen = seen.next(all.lapsed(suspected))
 		serials := map[uint64]bool{}
-		for _, s := range all.lapsed(suspected) {
-			serials[s.Serial] = true
+		for serial := range seen {
+			serials[serial] = true
 		}
 		k.Withhold(serials)
-		if current := all; len(all.byOwner) > 0 && busy.CompareAndSwap(false, true) {
+		if all, seen := all, seen; len(all.byOwner) > 0 && busy.CompareAndSwap(false, true) {
 			changing.Go(func() {
 				defer busy.Store(false)
-				if err := k.change(ctx, current, proven); err != nil {
+				if err := k.change(ctx, all, seen, proven); err != nil {
 					k.Log.Debug("cannot update the certificates of subscriptions", "error", err)
 				}
 			})
@@ -176,13 +179,14 @@ func (k *Keeper) judge(ctx context.Context, all certified) (suspected, proven fs
 }
 
 // change records the renewals that this node knows of, and then removes the subscriptions that have lapsed.
-func (k *Keeper) change(ctx context.Context, all certified, end fsm.EndSubscriptions) error {
+func (k *Keeper) change(ctx context.Context, all certified, seen lapses, end fsm.EndSubscriptions) error {
 	if k.Ice == nil {
 		return nil // it cannot verify a renewal
 	}
 	since := k.Presence.Since()
 	lapsed, holders := all.lapsed(end), k.holders()
-	ending := all.endsAny(k.Cluster.View(), end)
+	v := k.Cluster.View()
+	ending := all.endsAny(v, k.spareWaiting(v, all, seen, end))
 	if askAgain := len(lapsed) > 0 && time.Since(k.asked) >= askEvery; ending || askAgain {
 		k.asked = time.Now()
 		holders = k.askSubscribers(ctx, lapsed)
@@ -206,14 +210,30 @@ func (k *Keeper) change(ctx context.Context, all certified, end fsm.EndSubscript
 	if !ending {
 		return nil
 	}
+	return k.remove(ctx, seen, end, since)
+}
+
+// remove proposes what still holds of end, unless this node has been absent after presentSince.
+func (k *Keeper) remove(ctx context.Context, seen lapses, end fsm.EndSubscriptions, presentSince time.Time) error {
+	// The op also applies to the subscriptions and policies that the local replica lacks.
+	reading, cancel := context.WithTimeout(ctx, proposeTime)
+	defer cancel()
+	v, err := k.Cluster.Read(reading)
+	if err != nil {
+		return err
+	}
+	all := findCertified(v.Graph)
+
 	// Asking the subscribers takes seconds, in which a clock or a CA file may have been corrected.
 	_, current := k.judge(ctx, all)
 	end.Now = min(end.Now, current.Now)
 	end.Lost = slices.DeleteFunc(current.Lost, func(a string) bool { return !slices.Contains(end.Lost, a) })
-	if !all.endsAny(k.Cluster.View(), end) {
+	end = k.spareWaiting(v, all, seen, end)
+	if !all.endsAny(v, end) {
 		return nil
 	}
-	ctx, release := k.Presence.During(ctx, since)
+
+	ctx, release := k.Presence.During(ctx, presentSince)
 	defer release()
 	removed, err := k.propose(ctx, end)
 	if removed > 0 {
