@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -153,4 +154,42 @@ func TestDurableSerialsOmitsAnOrdinaryBacklog(t *testing.T) {
 			t.Errorf("got %v with a backlog of %d, want none with 1", got, waiting)
 		}
 	})
+}
+
+// surveyingOpener reports the durable backlogs of another hub.
+type surveyingOpener struct {
+	*fakeOpener
+	other *Hub
+}
+
+func (o surveyingOpener) DurableElsewhere(_ context.Context, serials []uint64) []uint64 {
+	return o.other.DurableSerials(serials)
+}
+
+func TestDurableBacklogOutlastsAPolicyThatEndedLongAgoByTheWallClock(t *testing.T) {
+	for name, c := range map[string]struct {
+		isDelivered bool
+		removedIn   time.Duration
+	}{
+		"the holder waits for Keep": {removedIn: 24 * time.Second},
+		"no node has events left":   {isDelivered: true, removedIn: time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				holder, g, first := startAbsent(t, Config{}, 0)
+				time.Sleep(time.Second)
+				g.CommitAt(time.Now().Add(-7*24*time.Hour), fsm.DropPolicy{Pattern: "a"})
+				if c.isDelivered {
+					first.setFail("s", nil)
+					time.Sleep(10 * time.Second)
+				}
+
+				o := newOpener()
+				o.setFail("s", &Failure{Hard, errors.New("down")})
+				h := start(t, Config{Group: g, Opener: surveyingOpener{o, holder}})
+				h.Topic("a").Publish(event("later", nil), nil)
+				g.expectRemovalIn(t, c.removedIn)
+			})
+		})
+	}
 }

@@ -103,9 +103,10 @@ func (p *reaper) take(set *map[*Receiver]Failure, added wake.Signal) map[*Receiv
 // propose proposes the removal of the receivers whose verdicts still stand.
 func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	since := p.hub.config.Presence.Since()
+	covered := p.hub.coveredByPolicy(ctx, confirmed)
 	var op fsm.Reap
 	for r, f := range confirmed {
-		if v, stands := r.verdict(f, since); stands {
+		if v, stands := r.verdict(f, since, covered[r.serial]); stands {
 			op.Verdicts = append(op.Verdicts, v)
 			continue
 		}
@@ -134,9 +135,9 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	}
 }
 
-// verdict returns the receiver's removal, if that is still due when only the failures from since on count.
-func (r *Receiver) verdict(f Failure, since time.Time) (v fsm.Verdict, stands bool) {
-	covered := r.canBeDurable() && r.hub.group.View().MayHaveDurableBacklog(r.name, r.serial, time.Now().UnixNano())
+// verdict returns the receiver's removal, if that is still due when only the failures from since on count. covered is
+// as for [failures.propose].
+func (r *Receiver) verdict(f Failure, since time.Time, covered bool) (v fsm.Verdict, stands bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.situation()

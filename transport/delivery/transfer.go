@@ -94,7 +94,7 @@ func (h *Hub) DurableBacklog() (events, bytes int) {
 }
 
 // DurableSerials returns those of the serials whose receivers have a durable backlog on this node, resumed or not.
-// Nodes of v0.6.0 request that before they remove a receiver.
+// Other nodes request that before they remove a receiver.
 func (h *Hub) DurableSerials(serials []uint64) []uint64 {
 	held := map[uint64]bool{}
 	h.mu.Lock() // a backlog that is being resumed is in neither place

@@ -234,6 +234,3 @@ func (s *Service) own() api.Handover {
 	h.Failed = h.Failed && h.Remaining > 0
 	return h
 }
-
-// durableMethod calls a member's [Store.DurableSerials]. Only nodes of v0.6.0 use it.
-var durableMethod = peercall.Method[[]uint64, []uint64]{Name: "backlog.durable", Since: fsm.Version7}

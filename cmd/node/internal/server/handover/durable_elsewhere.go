@@ -1,0 +1,36 @@
+package handover
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"floe/cmd/node/internal/server/peercall"
+	"floe/fsm"
+)
+
+// durableMethod calls a member's [Store.DurableSerials].
+var durableMethod = peercall.Method[[]uint64, []uint64]{
+	Name: "backlog.durable", Since: fsm.Version7, Timeout: time.Second, DownTimeout: 50 * time.Millisecond,
+}
+
+// DurableElsewhere returns those of the serials whose receivers have a durable backlog on another member. If a member
+// does not respond, it returns all.
+func DurableElsewhere(ctx context.Context, peers peercall.Peers, serials []uint64) (held []uint64) {
+	var others []string
+	for _, m := range peers.View().Members {
+		if m.ID != peers.ID() {
+			others = append(others, m.ID)
+		}
+	}
+
+	replies, silent := durableMethod.Gather(ctx, peers, others, serials)
+	if len(silent) > 0 {
+		return serials
+	}
+	for _, reply := range replies {
+		held = append(held, reply...)
+	}
+	slices.Sort(held)
+	return slices.Compact(held)
+}

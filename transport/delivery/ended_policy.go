@@ -1,0 +1,39 @@
+package delivery
+
+import (
+	"context"
+	"math"
+	"time"
+)
+
+// backlogSurveyor is an [Opener] that can ask the other nodes about their backlogs.
+type backlogSurveyor interface {
+	// DurableElsewhere returns those of the serials for which another member has a durable backlog, or may have one.
+	DurableElsewhere(ctx context.Context, serials []uint64) []uint64
+}
+
+// coveredByPolicy returns the serials of the receivers for which another node may have durable events.
+//
+// The record of an ended policy expires by the wall clock, which also advances while the cluster is off, and can jump. So
+// once it has expired, the other nodes are asked. One that has such events counts the policy's Keep in running time.
+func (h *Hub) coveredByPolicy(ctx context.Context, receivers map[*Receiver]Failure) map[uint64]bool {
+	v, now := h.group.View(), time.Now().UnixNano()
+	covered := map[uint64]bool{}
+	var expired []uint64
+	for r := range receivers {
+		switch {
+		case !r.canBeDurable():
+		case v.MayHaveDurableBacklog(r.name, r.serial, now):
+			covered[r.serial] = true
+		case v.MayHaveDurableBacklog(r.name, r.serial, math.MinInt64):
+			expired = append(expired, r.serial)
+		}
+	}
+
+	if surveyor, ok := h.config.Opener.(backlogSurveyor); ok && len(expired) > 0 {
+		for _, serial := range surveyor.DurableElsewhere(ctx, expired) {
+			covered[serial] = true
+		}
+	}
+	return covered
+}
