@@ -21,6 +21,8 @@ type wireParcel struct {
 	Durable bool          `codec:"d,omitempty"`
 	Keep    time.Duration `codec:"k,omitempty"`
 	Retry   time.Duration `codec:"r,omitempty"` // only policies of cluster version 7 have one
+	// Sent is when the upload began, by the clock of the events' times. v0.13.0 and older send none, and ignore it.
+	Sent int64 `codec:"w,omitempty"`
 }
 
 type wireEvent struct {
@@ -46,10 +48,11 @@ func pack(v any) (data []byte) {
 
 func unpack(data []byte, to any) error { return codec.NewDecoderBytes(data, &msgpack).Decode(to) }
 
-func encode(parcels []delivery.Parcel) []byte {
+// encode returns a batch whose upload begins at sent.
+func encode(parcels []delivery.Parcel, sent time.Time) []byte {
 	all := make([]wireParcel, len(parcels))
 	for i, p := range parcels {
-		w := wireParcel{Cluster: p.Cluster, Topic: p.Topic, Durable: p.Durable, Keep: p.Keep, Retry: p.Retry}
+		w := wireParcel{Cluster: p.Cluster, Topic: p.Topic, Durable: p.Durable, Keep: p.Keep, Retry: p.Retry, Sent: sent.UnixNano()}
 		for j, e := range p.Events {
 			tail, note := e.Split()
 			w.Events = append(w.Events, wireEvent{tail, p.Times[j], e.Foreign(), note})
@@ -62,12 +65,19 @@ func encode(parcels []delivery.Parcel) []byte {
 	return pack(all)
 }
 
-func decode(data []byte) (parcels []delivery.Parcel, err error) {
+// decode reads a batch whose upload began at the time began of this node's clock. It converts the times of the events to
+// that clock, so that they keep their age.
+func decode(data []byte, began time.Time) (parcels []delivery.Parcel, err error) {
 	var all []wireParcel
 	if err := unpack(data, &all); err != nil {
 		return nil, fmt.Errorf("decode the batch: %w", err)
 	}
 	for _, w := range all {
+		var clockDifference int64
+		if w.Sent != 0 {
+			clockDifference = began.UnixNano() - w.Sent
+		}
+
 		p := delivery.Parcel{Cluster: w.Cluster, Topic: w.Topic, Durable: w.Durable, Keep: w.Keep, Retry: w.Retry}
 		for _, e := range w.Events {
 			event, err := delivery.NewEvent(e.Tail)
@@ -80,7 +90,8 @@ func decode(data []byte) (parcels []delivery.Parcel, err error) {
 			if len(e.Note) > 0 {
 				event = event.WithNote(e.Note)
 			}
-			p.Events, p.Times = append(p.Events, event), append(p.Times, e.Time)
+			p.Events = append(p.Events, event)
+			p.Times = append(p.Times, e.Time+clockDifference)
 		}
 		for _, s := range w.Shares {
 			if s.From < 0 || s.From > s.To || s.To > len(p.Events) {

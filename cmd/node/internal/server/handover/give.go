@@ -297,7 +297,7 @@ func (g *giver) failed(err error) error {
 
 // upload sends a batch to the target, which it first chooses again after a failure. It returns the id for the commit.
 func (g *giver) upload(ctx context.Context, parcels []delivery.Parcel) (string, error) {
-	data := encode(parcels)
+	data := encode(parcels, time.Now())
 	if g.failures[g.target] > 0 {
 		g.pieceSize = pieceBytes
 		if err := g.choose(ctx, len(data)); err != nil {

@@ -261,7 +261,7 @@ func sampleBatch() []delivery.Parcel {
 
 func TestTakerAcceptsOnlyACompleteCurrentBatch(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		taker, data := w.a.service.taker, encode(sampleBatch())
+		taker, data := w.a.service.taker, encode(sampleBatch(), time.Now())
 		upload := func(id string, from, to int) error {
 			return taker.upload(t.Context(), "g", piece{id, len(data), from, append(data, 0)[from:to]})
 		}
@@ -289,17 +289,18 @@ func TestTakerAcceptsOnlyACompleteCurrentBatch(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	if got, err := decode(encode(sampleBatch())); err != nil || !reflect.DeepEqual(got, sampleBatch()) || count(got) != 1 {
+	now := time.Now()
+	if got, err := decode(encode(sampleBatch(), now), now); err != nil || !reflect.DeepEqual(got, sampleBatch()) || count(got) != 1 {
 		f.Fatalf("decoded %+v: %v", got, err)
 	}
 	for _, s := range []delivery.Share{{To: 2}, {From: -1}, {From: 2, To: 1}, {To: 3}} {
 		b := sampleBatch()
 		b[0].Shares[0] = s
-		f.Add(encode(b))
+		f.Add(encode(b, now))
 	}
-	f.Add(encode([]delivery.Parcel{{Events: []*delivery.Event{{Tail: []byte{9}}}, Times: []int64{0}, Shares: []delivery.Share{{To: 1}}}}))
+	f.Add(encode([]delivery.Parcel{{Events: []*delivery.Event{{Tail: []byte{9}}}, Times: []int64{0}, Shares: []delivery.Share{{To: 1}}}}, now))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		parcels, _ := decode(data)
+		parcels, _ := decode(data, now)
 		for _, p := range parcels {
 			for _, s := range p.Shares {
 				for _, e := range slices.Clip(p.Events)[s.From:s.To] {

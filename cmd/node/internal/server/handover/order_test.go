@@ -77,7 +77,8 @@ func TestGiverThatReturnsEmptyWaitsOnlyForItsOwnEvents(t *testing.T) {
 
 func TestBatchKeepsTheNotesOfEvents(t *testing.T) {
 	events := []*delivery.Event{event(1, 0).WithNote([]byte("path")), event(2, 0)}
-	got, err := decode(encode([]delivery.Parcel{{Events: events, Times: []int64{1, 2}}}))
+	now := time.Now()
+	got, err := decode(encode([]delivery.Parcel{{Events: events, Times: []int64{1, 2}}}, now), now)
 	if err != nil || !reflect.DeepEqual(got[0].Events, events) {
 		t.Errorf("got %+v, %v", got, err)
 	}

@@ -76,6 +76,7 @@ type taker struct {
 type batch struct {
 	id      string
 	size    int
+	began   time.Time         // when the first piece arrived
 	data    []byte            // during the upload
 	parcels []delivery.Parcel // from then until the commit
 	reply   *commitReply      // from then on
@@ -133,7 +134,7 @@ func (t *taker) upload(ctx context.Context, from string, p piece) (err error) {
 	}
 	b.lease.Reset(batchLease)
 	if b.data = append(b.data, p.Data...); len(b.data) == b.size {
-		b.parcels, err = decode(b.data)
+		b.parcels, err = decode(b.data, b.began)
 		b.data = nil
 	}
 	return err
@@ -144,7 +145,7 @@ func (t *taker) begin(from string, p piece) *batch {
 	if old := t.batches[from]; old != nil {
 		old.lease.Stop()
 	}
-	b := &batch{id: p.ID, size: p.Size}
+	b := &batch{id: p.ID, size: p.Size, began: time.Now()}
 	b.lease = time.AfterFunc(batchLease, func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()

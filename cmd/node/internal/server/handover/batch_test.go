@@ -1,0 +1,54 @@
+package handover
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestEventsKeepTheirAgeBetweenDifferentClocks(t *testing.T) {
+	for name, giverAhead := range map[string]time.Duration{"behind": -5 * time.Minute, "equal": 0, "ahead": 5 * time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				began := time.Now()
+				sent := began.Add(giverAhead)
+				parcels := sampleBatch()
+				parcels[0].Times = []int64{sent.Add(-time.Hour).UnixNano(), sent.UnixNano()}
+				data := encode(parcels, sent)
+
+				taker := w.a.service.taker
+				for _, p := range []piece{{"x", len(data), 0, data[:5]}, {"x", len(data), 5, data[5:]}} {
+					if err := taker.upload(t.Context(), "g", p); err != nil {
+						t.Fatal(err)
+					}
+					pass(10 * time.Second) // a slow transfer adds to the age
+				}
+
+				want := []int64{began.Add(-time.Hour).UnixNano(), began.UnixNano()}
+				if got := taker.batches["g"].parcels[0].Times; !slices.Equal(got, want) {
+					t.Errorf("the times are %v, want %v", got, want)
+				}
+			})
+		})
+	}
+}
+
+// olderParcel has some of the fields that v0.13.0 knows.
+type olderParcel struct {
+	Events []wireEvent `codec:"e"`
+}
+
+func TestTimesAreUnchangedBesideAnOlderNode(t *testing.T) {
+	var older []olderParcel
+	if err := unpack(encode(sampleBatch(), time.Now()), &older); err != nil {
+		t.Fatal(err)
+	}
+
+	got, err := decode(pack(older), time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := sampleBatch()[0].Times; !slices.Equal(got[0].Times, want) {
+		t.Errorf("the times are %v, want %v", got[0].Times, want)
+	}
+}
