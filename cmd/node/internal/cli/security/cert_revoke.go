@@ -52,6 +52,7 @@ func revokeByName(ctx context.Context, s *command.Session, c *command.Call, name
 		return err
 	}
 	known := slices.DeleteFunc(list.Certificates, func(k api.KnownCertificate) bool { return k.Who != who || k.Revoked })
+	asked := time.Now()
 	plan, err := s.Client.RevokeCertificate(ctx, api.Revocation{ID: who}, true)
 	if refused, ok := errors.AsType[*api.Error](err); ok && (refused.Kind == api.Version || refused.Kind == api.BadRequest) {
 		console.Fprintf(s.Err, "warning: below cluster version 8, only the certificates in floe cert list are revoked\n")
@@ -83,6 +84,9 @@ func revokeByName(ctx context.Context, s *command.Session, c *command.Call, name
 		console.Fprintf(s.Err, "note: %s, so a CA that backdates must wait\n", reissueText(plan))
 		console.Fprintf(s.Err, "note: to avoid an outage, install a new certificate first, and revoke the old file or id instead of the name\n")
 	}
+	if warning := cutOffWarning(plan.IssuedBefore, asked, time.Now()); warning != "" {
+		console.Fprintf(s.Err, "warning: %s\n", warning)
+	}
 	revoke := func(check bool) (api.GrantChanged, error) {
 		return s.Client.RevokeCertificate(ctx, api.Revocation{ID: who}, check)
 	}
@@ -97,9 +101,33 @@ func revokeByName(ctx context.Context, s *command.Session, c *command.Call, name
 	return cmp.Or(err, own)
 }
 
+// maxClockDifference is the difference between clocks that the certificates of floe cert allow for.
+const maxClockDifference = 5 * time.Minute
+
+// cutOffWarning returns a warning if the cut-off of a name, which a node chose between asked and now, is far from this
+// machine's time. That is no reason to refuse: the wrong clock may be this one, or that of an earlier issuer.
+func cutOffWarning(cutOff, asked, now time.Time) string {
+	times := fmt.Sprintf("this revokes the certificates issued before %s, but this machine's clock shows %s",
+		cutOff.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+	switch {
+	case cutOff.IsZero():
+		return ""
+	case asked.Sub(cutOff) > maxClockDifference:
+		return times + "; if the node's clock is behind, later certificates stay valid: correct it, and revoke the name again"
+	case cutOff.Sub(now) > maxClockDifference:
+		return times + "; if the clock of the node or of an issuer is ahead, new certificates of this name are refused until then, " +
+			"which cannot be undone; revoking a file or an id has no such effect"
+	}
+	return ""
+}
+
 // reissueText says from when a new certificate works after the revocation of its name.
 func reissueText(revoked api.GrantChanged) string {
 	from := revoked.IssuedBefore.Add(time.Second).Format(time.RFC3339)
+	if time.Now().Before(revoked.IssuedBefore) {
+		return "a new one from this release's floe cert works if it is issued at " + from + " or later, by the issuer's clock; " +
+			"any other needs such a NotBefore"
+	}
 	return "a new one from this release's floe cert works at once; any other needs a NotBefore of " + from + " or later"
 }
 

@@ -1,16 +1,19 @@
 package security
 
 import (
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest"
+	"floe/transport/http/api"
 )
 
 func TestReplacedCertificatesAreListedAndRevoked(t *testing.T) {
@@ -92,5 +95,51 @@ func TestNameIsNotRevokedIfTheServerWouldNotSpareAMember(t *testing.T) {
 	_, errs := clitest.Runner(t, older.Listener.Addr().String(), t.TempDir())(1, "", "cert", "revoke", "cert:my plant")
 	if !strings.Contains(errs, "would also revoke a, which node n1 uses") || strings.Contains(errs, "stays valid") {
 		t.Error(errs)
+	}
+}
+
+func TestNameIsRevokedWithAWarningIfTheClocksDiffer(t *testing.T) {
+	for name, c := range map[string]struct {
+		cutOff      time.Time
+		warning     string
+		worksAtOnce bool
+	}{
+		"node a week behind":      {cutOff: time.Now().Add(-7 * 24 * time.Hour), warning: "revoke the name again", worksAtOnce: true},
+		"node two minutes behind": {cutOff: time.Now().Add(-2 * time.Minute), worksAtOnce: true},
+		"same time":               {cutOff: time.Now(), worksAtOnce: true},
+		"node two minutes ahead":  {cutOff: time.Now().Add(2 * time.Minute)},
+		"node ten minutes ahead":  {cutOff: time.Now().Add(10 * time.Minute), warning: "are refused until then"},
+		"no cut-off in the reply": {worksAtOnce: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var revoked atomic.Bool
+			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Query().Get("check") == "false" {
+					revoked.Store(true)
+				}
+				w.Header().Set("Content-Type", "application/json")
+				json.NewEncoder(w).Encode(api.GrantChanged{IssuedBefore: c.cutOff, Applied: revoked.Load()})
+			}))
+			defer node.Close()
+
+			out, errs := clitest.Runner(t, node.Listener.Addr().String(), t.TempDir())(0, "", "cert", "revoke", "cert:bob", "--yes")
+			if !revoked.Load() {
+				t.Error("the name was not revoked")
+			}
+			if strings.Contains(out+errs, "works at once") != c.worksAtOnce {
+				t.Errorf("want the promise of a new certificate at once: %t; got %s%s", c.worksAtOnce, out, errs)
+			}
+			warned := strings.Contains(errs, "warning: this revokes the certificates issued before "+c.cutOff.UTC().Format(time.RFC3339))
+			if warned != (c.warning != "") || !strings.Contains(errs, c.warning) {
+				t.Errorf("got %s, want the warning %q", errs, c.warning)
+			}
+		})
+	}
+}
+
+func TestSlowReplyIsNoDifferenceBetweenClocks(t *testing.T) {
+	asked := time.Now()
+	if warning := cutOffWarning(asked.Add(time.Hour), asked, asked.Add(2*time.Hour)); warning != "" {
+		t.Error(warning)
 	}
 }
