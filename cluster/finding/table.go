@@ -169,8 +169,8 @@ var table = []Entry{
 	{
 		Code:    Advice,
 		Warning: true,
-		Meaning: "A setting has no effect, old files are set aside, submgr does not list a subscription, or an RMR application should register or restart.",
-		Risk:    "The files take space, and the application may have wrong routes.",
+		Meaning: "The nodes' clocks differ, a setting has no effect, old files are set aside, submgr does not list a subscription, or an RMR application should register or restart.",
+		Risk:    "Certificates and tokens end at the wrong time, the files take space, and the application may have wrong routes.",
 		Remedy:  "Run `floe status`, which names the remedy.",
 	},
 }

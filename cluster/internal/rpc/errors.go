@@ -158,6 +158,9 @@ func Explain(err error) string {
 			text += "; the CA of this node's --tls-cert is not in its --tls-ca, " +
 				"and all nodes need certificates from one CA"
 		}
+		if strings.Contains(text, "expired certificate") { // also the alert for one that is not valid yet
+			text += "; if that is still valid, check the other node's clock"
+		}
 		return text
 	case errors.As(err, &op):
 		return op.Err.Error()

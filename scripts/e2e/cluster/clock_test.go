@@ -16,7 +16,7 @@ import (
 )
 
 // A node's wall clock jumps backwards and then forwards. Its event streams to other nodes, which carry only keepalives
-// meanwhile, stay open.
+// meanwhile, stay open, and the status warns.
 func TestClockJumpsDoNotBreakEventStreams(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, lab.Config{Nodes: 2, Binary: floetest.Binary(), Clocks: true})
@@ -34,6 +34,7 @@ func TestClockJumpsDoNotBreakEventStreams(t *testing.T) {
 	here.post(t, "/v1/topics", map[string]string{"name": "A"})
 	events := listen(t, newHostClient(t, subscribed), "A")
 	awaitEvent(t, here, events)
+	waitOutput(t, l, subscribed, "status", "the clocks differ", 0)
 	for _, offset := range []time.Duration{-time.Hour, -2 * time.Hour} {
 		if err := moved.SetClock(offset); err != nil {
 			t.Fatal(err)
@@ -44,6 +45,7 @@ func TestClockJumpsDoNotBreakEventStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitEvent(t, here, events)
+	waitOutput(t, l, subscribed, "status", "the clocks differ", 1)
 	log, err := os.ReadFile(subscribed.Log())
 	if err != nil {
 		t.Fatal(err)

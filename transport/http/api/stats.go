@@ -195,6 +195,8 @@ type NodeReport struct {
 	Messages      Counts            `json:"messages"`
 	UptimeSeconds float64           `json:"uptime_seconds"`
 	Draining      bool              `json:"draining,omitempty"`
+	// Time is the node's clock when it made the report. Nodes of v0.13.0 and earlier omit it.
+	Time time.Time `json:"time,omitzero"`
 	// Queues reports the node's event backlogs. Below cluster version 4, only the responding node has it.
 	Queues *Queues `json:"queues,omitempty"`
 	// Problems lists the node's problems in human-readable form.

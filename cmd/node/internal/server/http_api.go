@@ -46,6 +46,7 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 	var by map[string]api.NodeReport
 	var failed map[string]error
 	var asking sync.WaitGroup
+	asked := time.Now()
 	asking.Go(func() { by, failed = reportMethod.Gather(ctx, f.cluster, f.others(), peercall.None{}) })
 	st := f.cluster.Status(ctx)
 	asking.Wait()
@@ -71,7 +72,7 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 	if age := f.ContactAge(); age >= 0 {
 		out.ContactAge = age.Seconds()
 	}
-	f.addReports(&out, f.clusterProblems(ctx, st), st.Members, by, failed)
+	f.addReports(&out, f.clusterProblems(ctx, st), st.Members, by, failed, asked)
 	return out
 }
 

@@ -47,7 +47,7 @@ func (n *Node) report() api.NodeReport {
 	found := n.findings()
 	r := api.NodeReport{
 		ID: n.cluster.ID(), Answers: true, AppliedIndex: n.cluster.View().Index, ContactAge: -1,
-		Connections: map[string]int{}, UptimeSeconds: time.Since(n.started).Seconds(),
+		Connections: map[string]int{}, UptimeSeconds: time.Since(n.started).Seconds(), Time: time.Now().UTC(),
 		Problems: append([]string{}, found.Problems()...), Warnings: found.Warnings(), Findings: findingValues(found),
 	}
 	if age, ever := n.cluster.LastContact(); ever {
@@ -130,11 +130,12 @@ func (n *Node) others() []string {
 }
 
 // addReports adds each node's report to out, and sets its findings: the given problems, those of the other nodes, and
-// all warnings.
+// all warnings. The reports in by were requested at asked.
 func (f nodesAPI) addReports(out *api.Status, problems []api.StatusFinding, members []cluster.MemberInfo, by map[string]api.NodeReport,
-	failed map[string]error) {
+	failed map[string]error, asked time.Time) {
 	by[out.Node] = f.report()
-	former := out.Role == "left" || out.Role == "removed" // members refuse its calls
+	took := max(time.Since(asked), time.Since(asked.Round(0))) // only the wall clock runs while a machine is suspended
+	former := out.Role == "left" || out.Role == "removed"      // members refuse its calls
 	highest := uint64(0)
 	for _, r := range by {
 		highest = max(highest, r.AppliedIndex)
@@ -160,7 +161,7 @@ func (f nodesAPI) addReports(out *api.Status, problems []api.StatusFinding, memb
 	}
 	problems = withoutLostStreams(problems, members, by)
 	problems = withoutRepeatedApps(problems)
-	warnings := f.clusterWarnings(out.Nodes)
+	warnings := append(f.clusterWarnings(out.Nodes), clockWarnings(out.Nodes, took)...)
 	out.Problems, out.Warnings = findingTexts(problems), findingTexts(warnings)
 	out.Findings = slices.Concat(problems, warnings)
 }
