@@ -119,6 +119,7 @@ func (o SetToken) apply(d *draft) (Result, error) {
 	if err := o.Token.check(); err != nil {
 		return Result{}, err
 	}
+	// A token is valid until a date, not for a running time, so the wall clock decides which ones have ended.
 	made := time.Unix(0, o.Token.Made)
 	kept := slices.DeleteFunc(slices.Clone(d.Tokens), func(t Token) bool {
 		isRenewed := d.Version >= Version8 && t.Name == o.Token.Name && !o.Token.Joins()

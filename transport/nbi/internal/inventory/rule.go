@@ -54,6 +54,8 @@ type evidence struct {
 // next returns an item's next record.
 func next(kind derive.ItemKind, r Record, e evidence) Record {
 	active, absent := Record{State: derive.Active}, Record{}
+	// Since is by the wall clock, so a stop of the cluster or a jump can shorten the wait. That loses nothing: such an item
+	// has no route, its manager has just omitted it, and it is added again once it is listed.
 	watched := min(e.now.Sub(time.Unix(0, r.Since)), e.now.Sub(e.presentSince))
 	expired := e.listing == unlisted && r.Since != 0 && watched >= e.expire
 	if e.listing == replaced {
