@@ -46,3 +46,19 @@ func TestStatusListsTenLinksOfEachSiteThatIsDown(t *testing.T) {
 		}
 	})
 }
+
+func TestDurableLinkThatIsDownIsNotAlsoReportedAsASubscriber(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := retryForeverGroup()
+		g.Commit(fsm.RaiseVersion{Version: fsm.Version6})
+		g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
+		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.x"}}})
+		run := startRun(t, g, syncedConfig(t), "topic.x")
+		run.publish(0, 1)
+		time.Sleep(2 * time.Second)
+
+		if got := run.Findings(); len(got) != 1 || !strings.Contains(got[0].Text, "is down") {
+			t.Errorf("got %v, want only the link's outage", got)
+		}
+	})
+}

@@ -64,9 +64,11 @@ func TestFailureOfTheLocatorIsNoProblemUnlessItKeepsEventsWaiting(t *testing.T) 
 		},
 	} {
 		virtual.Test(t, func(t *testing.T) {
-			h := start(t, Config{Group: retryForeverGroup("s"), Opener: &pollingOpener{}})
+			h := start(t, Config{Group: retryForeverGroup("s", "away"), Opener: &pollingOpener{}})
 			syncedRun{Hub: h}.publish("a", 0, 2, 8)
-			history(h.receivers()[0])
+			both := h.receivers()
+			history(both[0])
+			both[1].Fail(Failure{Err: errors.New("away")}) // without any outage, the hub would check no receiver
 			time.Sleep(time.Minute)
 			if got := h.Problems(); len(got) > 0 {
 				t.Errorf("%s: %q", name, got)
