@@ -84,7 +84,11 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 			for i := range apps {
 				wg.Go(func() {
 					propose, app := g.nodes[i%test.nodes], fmt.Sprint("app:", i)
-					result, errRegister := propose(t.Context(), fsm.RegisterApp{Name: app}, "")
+					var registration fsm.Op = fsm.RegisterApp{Name: app}
+					if i%2 == 0 && test.version >= fsm.Version4 {
+						registration = fsm.UpdateApps{Register: []fsm.RegisterApp{{Name: app + "@earlier:1"}, {Name: app}}}
+					}
+					result, errRegister := propose(t.Context(), registration, "")
 					_, errAck := propose(t.Context(), fsm.AckApps{Acks: []fsm.AppAck{{Name: app, Serial: result.Serial, Version: 7}}}, "")
 					if got, _ := g.View().App(app); got.Acked != 7 || errRegister != nil || errAck != nil {
 						t.Errorf("%s: %+v, %v, %v, want acknowledged version 7 and no errors", name, got, errRegister, errAck)

@@ -125,3 +125,13 @@ func TestPresumedReplicaIsNotSaidToHoldDeletedMEIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestRegistrationKnowsWhetherItsSessionHasYielded(t *testing.T) {
+	for state, want := range map[sessionState]bool{stateSynced: true, stateDisconnected: false} {
+		h := sessionIn(t, state)
+		actions := h.step(&h.in, newRequest("z:2"))
+		if got := actions[len(actions)-1].(startRegistration).pending.yielded; got != want {
+			t.Errorf("state %d: yielded = %t", state, got)
+		}
+	}
+}
