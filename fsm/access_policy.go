@@ -19,6 +19,7 @@ type SetAccessDefault struct {
 
 // RevokeCertificate withdraws a certificate, and removes the subscriptions that depend on it. The result's Count is
 // their number. If the list is full, it forgets the certificates that have expired at Now, in Unix seconds.
+// A subscription whose other certificates have expired at Now gets no time to renew: the caller has asked to end its access.
 type RevokeCertificate struct {
 	Certificate access.Revocation `codec:"c"`
 	Now         int64             `codec:"t"`

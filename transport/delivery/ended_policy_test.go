@@ -193,3 +193,29 @@ func TestDurableBacklogOutlastsAPolicyThatEndedLongAgoByTheWallClock(t *testing.
 		})
 	}
 }
+
+// doubtingOpener belongs to a cluster in which a member does not respond.
+type doubtingOpener struct{ *fakeOpener }
+
+func (doubtingOpener) DurableElsewhere(_ context.Context, serials []uint64) []uint64 { return serials }
+
+func TestSilentMemberKeepsOnlyTheSubscribersThatAPolicyHadCovered(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g, o := newGroup(), newOpener()
+		g.create("a", "b")
+		g.subscribe("a", "s")
+		g.subscribe("b", "s")
+		g.setPolicy(fsm.Policy{Durable: true})
+		g.CommitAt(time.Now().Add(-7*24*time.Hour), fsm.DropPolicy{Pattern: "a"})
+
+		o.setFail("s", &Failure{Hard, errors.New("down")})
+		h := start(t, Config{Group: g, Opener: doubtingOpener{o}})
+		h.Topic("a").Publish(event("x", nil), nil)
+		h.Topic("b").Publish(event("x", nil), nil)
+		time.Sleep(time.Minute)
+
+		if !g.subscribed("a", "s") || g.subscribed("b", "s") {
+			t.Errorf("subscribed to a: %t, to b: %t; want only a", g.subscribed("a", "s"), g.subscribed("b", "s"))
+		}
+	})
+}

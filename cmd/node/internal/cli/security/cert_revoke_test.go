@@ -129,9 +129,12 @@ func TestNameIsRevokedWithAWarningIfTheClocksDiffer(t *testing.T) {
 			if strings.Contains(out+errs, "works at once") != c.worksAtOnce {
 				t.Errorf("want the promise of a new certificate at once: %t; got %s%s", c.worksAtOnce, out, errs)
 			}
-			warned := strings.Contains(errs, "warning: this revokes the certificates issued before "+c.cutOff.UTC().Format(time.RFC3339))
+			warned := strings.Contains(errs, "warning:")
 			if warned != (c.warning != "") || !strings.Contains(errs, c.warning) {
 				t.Errorf("got %s, want the warning %q", errs, c.warning)
+			}
+			if cutOff := "issued before " + c.cutOff.UTC().Format(time.RFC3339); warned && !strings.Contains(errs, cutOff) {
+				t.Errorf("got %s, want %q", errs, cutOff)
 			}
 		})
 	}

@@ -40,10 +40,6 @@ func (l lapses) waited(s *topics.Subscription, presentSince time.Time) time.Dura
 // spareWaiting returns end, changed so that no time makes it remove a subscription that still waits for a renewal. The
 // op cannot name subscriptions, so other expired ones may stay as well. Their events are withheld.
 func (k *Keeper) spareWaiting(v *fsm.View, all certified, seen lapses, end fsm.EndSubscriptions) fsm.EndSubscriptions {
-	if v.Version < fsm.Version7 {
-		return end
-	}
-
 	presentSince := k.Presence.Since()
 	for _, s := range all.lapsed(end) {
 		topic := all.topicOf[s]

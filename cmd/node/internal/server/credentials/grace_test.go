@@ -143,12 +143,12 @@ func TestWaitingSubscriptionOutlastsTheRemovalOfOthers(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		s := startDurableSite(t)
 		s.setCredentials(s.expiredCredential(week))
-		hasOlder := s.addOrdinary("older", s.expiredCredential(2*week))
+		hasExpired := s.addOrdinary("expired", s.expiredCredential(week-testKeep/2))
 		hasForeign := s.addOrdinary("foreign", topics.Credential{Ends: time.Now().Add(week).Unix(), Authorities: []string{"gone"}})
 
 		s.after(time.Second, "withheld")
-		if hasOlder() || hasForeign() {
-			t.Errorf("still subscribed: with an older certificate %t, with a removed CA %t", hasOlder(), hasForeign())
+		if hasExpired() || hasForeign() {
+			t.Errorf("still subscribed: with an expired certificate %t, with a removed CA %t", hasExpired(), hasForeign())
 		}
 	})
 }
