@@ -72,7 +72,7 @@ var table = []Entry{
 	},
 	{
 		Code:    DeliveryStuck,
-		Meaning: "A link is down, a durable subscriber or queue group keeps failing on one event, the node reaches few of its subscribers, or a copy in standby holds events.",
+		Meaning: "A link is down, a durable subscriber or queue group keeps failing on one event, a subscriber waits for the Ice locator, the node reaches few of its subscribers, or a copy in standby holds events.",
 		Risk:    "Events wait, and are dropped or refused once the spool is full.",
 		Remedy:  "Run `floe status`. Repair the far side, subscriber or network that it names.",
 	},
@@ -133,7 +133,7 @@ var table = []Entry{
 	{
 		Code:    Backlog,
 		Warning: true,
-		Meaning: "Events wait for an absent or stalled subscriber, a queue group whose workers are absent or do not acknowledge, a slow link or a hand-over.",
+		Meaning: "Events wait for an absent or stalled subscriber, a queue group whose workers are absent or do not acknowledge, free queue memory, a slow link or a hand-over.",
 		Risk:    "The backlog can fill the spool, or outlast `--keep`.",
 		Remedy:  "Run `floe status`. Bring back the subscriber, queue group or link that it names, or remove it.",
 	},

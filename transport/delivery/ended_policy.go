@@ -6,12 +6,6 @@ import (
 	"time"
 )
 
-// backlogSurveyor is an [Opener] that can ask the other nodes about their backlogs.
-type backlogSurveyor interface {
-	// DurableElsewhere returns those of the serials for which another member has a durable backlog, or may have one.
-	DurableElsewhere(ctx context.Context, serials []uint64) []uint64
-}
-
 // coveredByPolicy returns the serials of the receivers for which another node may have durable events.
 //
 // The record of an ended policy expires by the wall clock, which also advances while the cluster is off, and can jump. So
@@ -29,11 +23,16 @@ func (h *Hub) coveredByPolicy(ctx context.Context, receivers map[*Receiver]Failu
 			expired = append(expired, r.serial)
 		}
 	}
+	if h.config.DurableElsewhere == nil || len(expired) == 0 {
+		return covered
+	}
 
-	if surveyor, ok := h.config.Opener.(backlogSurveyor); ok && len(expired) > 0 {
-		for _, serial := range surveyor.DurableElsewhere(ctx, expired) {
-			covered[serial] = true
-		}
+	held, complete := h.config.DurableElsewhere(ctx, expired)
+	if !complete {
+		held = expired
+	}
+	for _, serial := range held {
+		covered[serial] = true
 	}
 	return covered
 }

@@ -156,16 +156,6 @@ func TestDurableSerialsOmitsAnOrdinaryBacklog(t *testing.T) {
 	})
 }
 
-// surveyingOpener reports the durable backlogs of another hub.
-type surveyingOpener struct {
-	*fakeOpener
-	other *Hub
-}
-
-func (o surveyingOpener) DurableElsewhere(_ context.Context, serials []uint64) []uint64 {
-	return o.other.DurableSerials(serials)
-}
-
 func TestDurableBacklogOutlastsAPolicyThatEndedLongAgoByTheWallClock(t *testing.T) {
 	for name, c := range map[string]struct {
 		isDelivered bool
@@ -186,18 +176,16 @@ func TestDurableBacklogOutlastsAPolicyThatEndedLongAgoByTheWallClock(t *testing.
 
 				o := newOpener()
 				o.setFail("s", &Failure{Hard, errors.New("down")})
-				h := start(t, Config{Group: g, Opener: surveyingOpener{o, holder}})
+				askHolder := func(_ context.Context, serials []uint64) ([]uint64, bool) {
+					return holder.DurableSerials(serials), true
+				}
+				h := start(t, Config{Group: g, Opener: o, DurableElsewhere: askHolder})
 				h.Topic("a").Publish(event("later", nil), nil)
 				g.expectRemovalIn(t, c.removedIn)
 			})
 		})
 	}
 }
-
-// doubtingOpener belongs to a cluster in which a member does not respond.
-type doubtingOpener struct{ *fakeOpener }
-
-func (doubtingOpener) DurableElsewhere(_ context.Context, serials []uint64) []uint64 { return serials }
 
 func TestSilentMemberKeepsOnlyTheSubscribersThatAPolicyHadCovered(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
@@ -209,7 +197,8 @@ func TestSilentMemberKeepsOnlyTheSubscribersThatAPolicyHadCovered(t *testing.T) 
 		g.CommitAt(time.Now().Add(-7*24*time.Hour), fsm.DropPolicy{Pattern: "a"})
 
 		o.setFail("s", &Failure{Hard, errors.New("down")})
-		h := start(t, Config{Group: g, Opener: doubtingOpener{o}})
+		noReply := func(context.Context, []uint64) ([]uint64, bool) { return nil, false }
+		h := start(t, Config{Group: g, Opener: o, DurableElsewhere: noReply})
 		h.Topic("a").Publish(event("x", nil), nil)
 		h.Topic("b").Publish(event("x", nil), nil)
 		time.Sleep(time.Minute)

@@ -422,15 +422,16 @@ func TestStatusAndDrainKnowAGroupWhoseRepeatsFillItsRation(t *testing.T) {
 
 		advisesMemory, advisesRetry, drainWaits bool
 	}{
-		"deferred":            {report: deferred, advisesMemory: true},
-		"failing":             {report: failing, advisesMemory: true, advisesRetry: true},
-		"at workers":          {drainWaits: true},
-		"an incomplete batch": {report: GroupReport{Unanswered: time.Hour}, advisesMemory: true, drainWaits: true},
-		"one is at a worker":  {report: GroupReport{Waiting: jobsInRation - 1, Failures: 1}, drainWaits: true},
-		"no later event":      {report: deferred, noBacklog: true},
-		"memory to spare":     {report: deferred, spareMemory: true, drainWaits: true},
-		"no worker":           {report: deferred, absent: true},
-		"too many repeats":    {report: GroupReport{Waiting: jobsInRation, Full: true, Failures: 1}, advisesRetry: true},
+		"deferred":               {report: deferred, advisesMemory: true},
+		"failing":                {report: failing, advisesMemory: true, advisesRetry: true},
+		"at workers":             {drainWaits: true},
+		"an incomplete batch":    {report: GroupReport{Unanswered: time.Hour}, advisesMemory: true, drainWaits: true},
+		"silent, no later event": {report: GroupReport{Unanswered: time.Hour}, noBacklog: true, drainWaits: true},
+		"one is at a worker":     {report: GroupReport{Waiting: jobsInRation - 1, Failures: 1}, drainWaits: true},
+		"no later event":         {report: deferred, noBacklog: true},
+		"memory to spare":        {report: deferred, spareMemory: true, drainWaits: true},
+		"no worker":              {report: deferred, absent: true},
+		"too many repeats":       {report: GroupReport{Waiting: jobsInRation, Full: true, Failures: 1}, advisesRetry: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRationRun(t, func(t *testing.T, run *rationRun) {

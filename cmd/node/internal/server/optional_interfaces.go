@@ -47,11 +47,6 @@ var (
 	_ interface{ CloseWrite() error } = (*socket.Counted)(nil)
 	_ interface{ CloseRead() error }  = (*socket.Conn)(nil)
 
-	// The survey that protects durable backlogs after their policy.
-	_ interface {
-		DurableElsewhere(context.Context, []uint64) []uint64
-	} = openers{}
-
 	// The protocol adapters.
 	_ interface{ Alive(string) bool }        = (*cluster.Node)(nil)
 	_ interface{ Changed() <-chan struct{} } = (*cluster.Node)(nil)

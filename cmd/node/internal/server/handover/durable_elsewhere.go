@@ -14,9 +14,9 @@ var durableMethod = peercall.Method[[]uint64, []uint64]{
 	Name: "backlog.durable", Since: fsm.Version7, Timeout: time.Second, DownTimeout: 50 * time.Millisecond,
 }
 
-// DurableElsewhere returns those of the serials whose receivers have a durable backlog on another member. If a member
-// does not respond, it returns all.
-func DurableElsewhere(ctx context.Context, peers peercall.Peers, serials []uint64) (held []uint64) {
+// DurableElsewhere returns those of the serials whose receivers have a durable backlog on another member, and whether all
+// members have responded.
+func DurableElsewhere(ctx context.Context, peers peercall.Peers, serials []uint64) (held []uint64, complete bool) {
 	var others []string
 	for _, m := range peers.View().Members {
 		if m.ID != peers.ID() {
@@ -25,12 +25,9 @@ func DurableElsewhere(ctx context.Context, peers peercall.Peers, serials []uint6
 	}
 
 	replies, silent := durableMethod.Gather(ctx, peers, others, serials)
-	if len(silent) > 0 {
-		return serials
-	}
 	for _, reply := range replies {
 		held = append(held, reply...)
 	}
 	slices.Sort(held)
-	return slices.Compact(held)
+	return slices.Compact(held), len(silent) == 0
 }

@@ -31,17 +31,19 @@ func (s surveyed) Call(_ context.Context, node, _ string, _ []byte) ([]byte, err
 	return []byte(reply), nil
 }
 
-func TestBacklogIsDurableElsewhereUnlessAllOtherMembersDenyIt(t *testing.T) {
+func TestDurableElsewhereCombinesTheRepliesOfAllOtherMembers(t *testing.T) {
 	for name, c := range map[string]struct {
 		replies map[string]string
 		want    []uint64
+		partial bool
 	}{
 		"none is held":     {replies: map[string]string{"n2": "[]", "n3": "[]"}},
 		"some are held":    {replies: map[string]string{"n2": "[2]", "n3": "[1,2]"}, want: []uint64{1, 2}},
-		"a member is down": {replies: map[string]string{"n2": "[]"}, want: []uint64{1, 2, 3}},
+		"a member is down": {replies: map[string]string{"n2": "[]"}, partial: true},
 	} {
-		if got := DurableElsewhere(t.Context(), surveyed{replies: c.replies}, []uint64{1, 2, 3}); !slices.Equal(got, c.want) {
-			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		got, complete := DurableElsewhere(t.Context(), surveyed{replies: c.replies}, []uint64{1, 2, 3})
+		if !slices.Equal(got, c.want) || complete == c.partial {
+			t.Errorf("%s: got %v, complete %t; want %v", name, got, complete, c.want)
 		}
 	}
 }
