@@ -56,12 +56,15 @@ func (s *session) whoAnswered(v *fsm.View, c *connState) identity {
 		}
 	}
 
+	record, _ := v.App(s.name)
 	switch {
 	case who.kind != standIn:
 	case c.foreign && !expectsOther(v, s.record(), c.address) && !isListenOnly(v, c.source.name):
 		return identity{foreignApp, host}
 	case hasHostName(c.address):
 		return identity{} // the app's name leads to this process, whatever it calls itself
+	case isPresumed(record):
+		return identity{otherApp, host} // the record was kept only in case its own process still runs
 	}
 	return who
 }

@@ -97,6 +97,22 @@ func TestAppThatRestartsElsewhereKeepsOneRecord(t *testing.T) {
 	}
 }
 
+func TestPresumedReplicaHasNoStandIn(t *testing.T) {
+	for name, change := range map[string]func(*rmrapp.Config){"passive": func(*rmrapp.Config) {}, "on a seed file": seeded} {
+		memnet.Run(t, name, func(t *testing.T) {
+			successor := start(t, "", onHost(t, "rc", "10.0.0.1"), change)
+			g, m := startNamesakeInFailover(t)
+			wantStates(t, m, "kpi:4560 current")
+
+			g.load(t, "mse|100|-1|b:1")
+			time.Sleep(time.Minute)
+			if route := routeOf(successor, 100); route == "b:1" {
+				t.Error("the process of another name gets the changes")
+			}
+		})
+	}
+}
+
 func TestOnlyAReplicaWithoutAnySignOfLifeIsPresumed(t *testing.T) {
 	const replica = "kpi:4560@10.0.0.1:4561"
 	for _, test := range []struct {
