@@ -127,7 +127,8 @@ export class Clients {
       'Backlog', 'Dropped', 'Connected', ...editing ? ['Action'] : []];
     const listed = editing ? clients : mergeApplications(clients); // a disconnect needs one connection
     const rows = listed.map((c) => [...cells(c), ...editing ? [this.#action(c)] : []]);
-    const hint = editing || !rows.length ? '' : 'Turn on “Make changes” to disconnect a client.';
+    const merged = listed.length < clients.length ? 'The totals count each connection of an RMR application. ' : '';
+    const hint = editing || !rows.length ? '' : `${merged}Turn on “Make changes” to disconnect a client.`;
     patch(this.#list, el('div', {}, ...missingNotes(listing)),
       rows.length ? table('Clients', heads, rows) : el('p', { class: 'empty' }, 'No clients match.'),
       el('p', { class: 'note' }, hint));
