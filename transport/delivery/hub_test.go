@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -582,6 +583,10 @@ func TestLinkIsReopenedWhenItsAddressChanges(t *testing.T) {
 		link("one", 5)
 		if sender() != first {
 			t.Error("changing the cost replaced the receiver")
+		}
+		h.Topic("a").Publish(event("expensive", map[string]string{"cost": "6"}), nil)
+		if got := sender().got; slices.Contains(got, "expensive") {
+			t.Errorf("an event of cost 6 crossed the link after its cost became 5: got %v", got)
 		}
 		link("two", 5)
 		if second := sender(); second == first || len(second.got) != 1 {
