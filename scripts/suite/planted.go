@@ -62,6 +62,8 @@ var bugs = []bug{
 	{"move-forgotten", "a restarted node forgets that an MEID has moved to another owner",
 		readmeRun,
 		[]check.ID{check.EqualReplicas, check.StaleReads, check.LogReplay, check.RMRNewestTable}},
+	{"address-stale", "a node keeps sending events to the first address of another node",
+		[]string{"--scenario", "new-addresses"}, []check.ID{check.NATSNoLoss}},
 	{"id-reused", "a new topic gets the id of a destroyed one",
 		randomRun(workloads{"graph"}, schedule.Kill, 1),
 		[]check.ID{check.StableIdentities}},
