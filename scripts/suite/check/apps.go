@@ -35,13 +35,26 @@ func Apps(ops []history.Op) Verdict {
 			v.addViolation("%s never received a table, up to %s", o.Key, describe(o))
 		} else if o.Out.Text != final.Text {
 			v.addLoss(o.Start, []string{o.Key},
-				"%s on %s ended with table %d, which differs from the cluster's routes; MEIDs: %s",
-				o.Key, o.Node, o.Out.Table, describeDiff(o.Out.Owners, final.Owners))
+				"%s on %s ended with table %d, which differs from the cluster's routes; MEIDs: %s%s",
+				o.Key, o.Node, o.Out.Table, describeDiff(o.Out.Owners, final.Owners), describeMissedMove(ops, o.Out, final))
 		}
 	}
 	v.summarize(tables+apps, "%d tables pushed to %d applications; %d older versions arrived late and were replaced",
 		tables, apps, regressions)
 	return *v
+}
+
+// describeMissedMove names the latest change that gave an MEID an owner which the application lacks, or returns "".
+func describeMissedMove(ops []history.Op, app, final *history.Value) string {
+	for _, o := range slices.Backward(ops) {
+		if o.Func != "own" || o.Outcome == history.Fail {
+			continue
+		}
+		if owner := final.Owners[o.Key]; o.In.Owner == owner && app.Owners[o.Key] != owner {
+			return "; it missed " + describe(o)
+		}
+	}
+	return ""
 }
 
 // checkVersionOrder checks the pushes to one application, and returns the number of corrected regressions.

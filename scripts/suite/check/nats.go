@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"floe/scripts/suite/history"
@@ -12,7 +13,7 @@ import (
 const (
 	NATSTopic   = "nats.topic"   // has a topic, and a subscriber on every node
 	NATSPlain   = "nats.plain"   // has no topic, and a subscriber on every node
-	NATSQueue   = "nats.queue"   // has a queue group with a member on every node
+	NATSQueue   = "nats.queue"   // has a queue group with a member on two of three nodes
 	NATSRequest = "nats.request" // like NATSQueue, and the members reply
 )
 
@@ -181,8 +182,8 @@ func (c *natsChecker) checkLosses() {
 		switch at := secondsAt(r.Start); {
 		case missing > 0:
 			c.lossless.addLoss(r.Start, []string{r.Node, r.Subject},
-				"%q on %s, sent at %.1f s, reached %d of %d subscribers, on %v",
-				r.Payload(), r.Subject, at, len(reached), want-absent, reached)
+				"%q on %s, sent at %.1f s, did not reach %s",
+				r.Payload(), r.Subject, at, c.describeMissed(r, reached, absences))
 		case r.Outcome != history.OK:
 			c.lossless.addTimeout(r.Span, "%q on %s, sent at %.1f s, arrived, but its sender got no response in time",
 				r.Payload(), r.Subject, at)
@@ -196,6 +197,17 @@ func (c *natsChecker) checkLosses() {
 	c.lossless.Losses = lossesOf("nats", total, natsLoss(excused, limit), missedWhileDisconnected(missed),
 		plannedLoss(planned), unexplainedLoss(unexplained))
 	c.lossless.summarize(checked, "%d messages with no fault nearby", checked)
+}
+
+// describeMissed names the subscribers that should have received a message, and did not.
+func (c *natsChecker) describeMissed(r NATSRecord, reached []string, absences map[string][]Span) string {
+	if r.grouped() {
+		return "any member of its queue group"
+	}
+	missed := slices.DeleteFunc(slices.Clone(c.run.Nodes), func(node string) bool {
+		return slices.Contains(reached, node) || overlapsAny(absences[node], r.Span)
+	})
+	return "the subscriber on " + strings.Join(missed, ", ")
 }
 
 // wasInFlight reports whether r is a failed call whose connection a planned step closed: that of its sender, or that of

@@ -2,6 +2,7 @@ package check_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"floe/scripts/suite/check"
@@ -85,5 +86,16 @@ func TestNATSExcusesLossOnlyNearFault(t *testing.T) {
 		if v := check.NATS(run)[4]; v.Result != c.want {
 			t.Errorf("%s: got %s, want %s", name, v, c.want)
 		}
+	}
+}
+
+func TestNATSLossNamesTheNodesThatMissedTheMessage(t *testing.T) {
+	sent := check.NATSRecord{Publisher: "p", Node: "n1", Seq: 1, Subject: check.NATSPlain, Outcome: history.OK}
+	got := check.NATSRecord{Publisher: "p", Subscriber: "s", Node: "n1", Seq: 1, Subject: check.NATSPlain}
+	v := check.NATS(check.NATSRun{Records: []check.NATSRecord{sent, got}, Nodes: []string{"n1", "n2", "n3"}})[4]
+
+	const want = "did not reach the subscriber on n2, n3"
+	if text := strings.Join(v.Details(), "\n"); !strings.Contains(text, want) {
+		t.Errorf("got %q, want %q", text, want)
 	}
 }

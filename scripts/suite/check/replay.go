@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"floe/scripts/suite/history"
 	"floe/scripts/suite/model"
@@ -262,8 +263,10 @@ func (r *replayer) checkFinalReads(ops []history.Op) {
 func describeDiff[V comparable](read, log map[string]V) string {
 	var diffs []string
 	for _, k := range sortedKeys(read) {
-		if v, exists := log[k]; !exists || v != read[k] {
-			diffs = append(diffs, fmt.Sprintf("%s %v was read", k, read[k]))
+		if v, exists := log[k]; !exists {
+			diffs = append(diffs, fmt.Sprintf("%s %v should not exist", k, read[k]))
+		} else if v != read[k] {
+			diffs = append(diffs, fmt.Sprintf("%s is %v instead of %v", k, read[k], v))
 		}
 	}
 	for _, k := range sortedKeys(log) {
@@ -271,5 +274,5 @@ func describeDiff[V comparable](read, log map[string]V) string {
 			diffs = append(diffs, fmt.Sprintf("%s %v is missing", k, log[k]))
 		}
 	}
-	return fmt.Sprint(diffs[:min(6, len(diffs))])
+	return "[" + strings.Join(diffs[:min(6, len(diffs))], "; ") + "]"
 }

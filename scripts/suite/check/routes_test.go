@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -193,5 +194,18 @@ func TestAppsRequiresNewestTableAtEnd(t *testing.T) {
 			c.build(s)
 			wantBroken(t, check.Apps(s.ops), c.broken)
 		})
+	}
+}
+
+func TestAppsNamesTheRightOwnerAndTheMissedChange(t *testing.T) {
+	ops := []history.Op{
+		{ID: 1, Func: "given", Key: "app:1", Out: &history.Value{Version: 1}},
+		{ID: 77, Func: "own", Key: "moved-0", In: &history.Value{Owner: "new:1"}, Outcome: history.OK, Out: &history.Value{}},
+		{ID: 78, Func: "final", Outcome: history.OK, Out: &history.Value{Text: "t", Owners: map[string]string{"moved-0": "new:1"}}},
+		{ID: 79, Func: "app", Key: "app:1", Out: &history.Value{Text: "u", Owners: map[string]string{"moved-0": "old:1"}}},
+	}
+	got := strings.Join(check.Apps(ops).Details(), "\n")
+	if !strings.Contains(got, "moved-0 is old:1 instead of new:1") || !strings.Contains(got, "it missed operation 77") {
+		t.Errorf("got %q, want both owners and operation 77", got)
 	}
 }

@@ -218,3 +218,19 @@ func TestNodesAndCommandsInheritNoSettingOfFloe(t *testing.T) {
 		t.Errorf("a command sees %q, %v", out, err)
 	}
 }
+
+func TestOutputJoinsTheEscapedLinesOfAnError(t *testing.T) {
+	l := newLabOf(t, lab.Config{Nodes: 1, Loopback: true}, "#!/bin/sh\nprintf %s 'one\\ntwo' >&2\nexit 1\n")
+	if _, err := l.Output(t.Context(), l.Binary); err == nil || !strings.HasSuffix(err.Error(), "one; two") {
+		t.Errorf("got %v, want an error that ends with %q", err, "one; two")
+	}
+}
+
+func TestBridgeSeparatesVotersWhateverNodesFollowThem(t *testing.T) {
+	for nodes := 3; nodes <= 6; nodes++ { // three voters, up to two non-voters, and the spare node
+		l := newLabOf(t, lab.Config{Nodes: nodes, Loopback: true}, "#!/bin/sh\n")
+		if first, second := l.Halves("n3"); !slices.Contains(first, "n1") || !slices.Contains(second, "n2") {
+			t.Errorf("%d nodes: the halves are %v and %v, want n1 and n2 apart", nodes, first, second)
+		}
+	}
+}

@@ -87,7 +87,7 @@ func TestOnewayDropsPacketsInOneDirection(t *testing.T) {
 func TestBridgeConnectsHalvesOnlyToMiddleNode(t *testing.T) {
 	l := newLab(t, 5)
 	requireNetworkFault(t, l, l.Bridge("b", "n3"))
-	for pair, want := range map[[2]int]int{{1, 2}: 5, {4, 5}: 5, {1, 3}: 5, {3, 5}: 5, {1, 4}: 0, {5, 2}: 0} {
+	for pair, want := range map[[2]int]int{{1, 4}: 5, {2, 5}: 5, {1, 3}: 5, {3, 5}: 5, {1, 2}: 0, {5, 4}: 0} {
 		limit := patience
 		if want == 0 {
 			limit = silence

@@ -50,15 +50,21 @@ func (l *Lab) Bridge(name, over string) error {
 	return l.cut(name, cuts)
 }
 
-// Halves returns the two groups that Bridge separates.
+// Halves returns the two groups that Bridge separates. They take the nodes in turn, so that each gets a voter although
+// non-voters and the spare node come last.
 func (l *Lab) Halves(over string) (first, second []string) {
 	n, err := l.Node(over)
 	if err != nil {
 		return nil, nil
 	}
-	others := l.others(n, func(n *Node) string { return n.Name })
-	middle := (len(others) + 1) / 2
-	return others[:middle], others[middle:]
+	for i, name := range l.others(n, func(n *Node) string { return n.Name }) {
+		if i%2 == 0 {
+			first = append(first, name)
+		} else {
+			second = append(second, name)
+		}
+	}
+	return first, second
 }
 
 // Others returns the nodes that are not named.

@@ -167,7 +167,8 @@ func (l *Lab) Output(ctx context.Context, argv ...string) (string, error) {
 		return "", err
 	}
 	if err := cmd.Wait(); err != nil {
-		return out.String(), fmt.Errorf("%s: %w: %s", strings.Join(argv, " "), err, stderr.String())
+		reason := strings.ReplaceAll(stderr.String(), `\n`, "; ") // floe escapes the line breaks in a node's response
+		return out.String(), fmt.Errorf("%s: %w: %s", strings.Join(argv, " "), err, reason)
 	}
 	return out.String(), nil
 }
