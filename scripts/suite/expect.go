@@ -50,6 +50,9 @@ func (r *run) play(ctx context.Context) error {
 	for _, w := range s.Waits {
 		cues = append(cues, nemesis.Cue{At: w.At, Line: w.Line, Do: func([]string, string) { r.await(ctx, w) }})
 	}
+	if q := s.Quiet; q != nil {
+		cues = append(cues, nemesis.Cue{At: q.At, Line: q.Line, Do: func([]string, string) { r.beQuiet(ctx) }})
+	}
 	outcome, err := r.nemesis().Play(ctx, s.Steps, cues, s.End)
 	evaluating.Wait()
 	for i, t := range trials {
@@ -81,6 +84,26 @@ func (r *run) await(ctx context.Context, w scenario.Wait) {
 	if err != nil {
 		what := fmt.Sprintf("line %d: %s", w.Line, scenario.AwaitSyntax)
 		r.runInfo.Flaws = append(r.runInfo.Flaws, check.Omission{What: what, Reason: err.Error()})
+	}
+}
+
+// beQuiet ends the workloads' changes, because every change can repair a stale cache. It also makes each node's next
+// snapshot cover its whole log, so that a node which installs one has no entries to apply afterwards.
+func (r *run) beQuiet(ctx context.Context) {
+	r.stopChanges()
+	r.runInfo.ChangesEnded = true
+	r.printProgress("quiet: the workloads have made their last change")
+	if r.lab == nil {
+		return
+	}
+
+	for _, n := range r.lab.Nodes {
+		if !n.Running() || n.Paused() {
+			continue
+		}
+		if err := n.Set(ctx, "snapshot-threshold", "1"); err != nil { // a fault may explain that
+			r.printProgress("quiet: %s keeps its snapshot threshold: %v", n.Name, err)
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"floe/scripts/suite/lab"
 	"floe/scripts/suite/nemesis"
+	"floe/scripts/suite/schedule"
 )
 
 // jepsen implements scripts/jepsen: it starts a failure run, or checks an earlier one.
@@ -99,6 +100,8 @@ func createLab(o options) (*lab.Lab, error) {
 		OtherNodes: o.Nodes, NATS: o.Workload.has("nats") || o.Workload.has(durable), Flags: o.NodeFlags, TLS: o.TLS,
 		FarNodes: len(o.farNames()), Disks: o.needs(nemesis.Disks), Clocks: o.needs(nemesis.Clocks),
 		FarBinary: userPath(o.FarBinary), Replicas: o.Workload.has(paths), NamedHost: o.Workload.has(paths)}
+	hasZombie := slices.ContainsFunc(o.schedule(), func(s schedule.Step) bool { return s.Kind == schedule.Zombie })
+	c.Advertise = !hasZombie && !c.Replicas && !o.Workload.operated()
 	if o.hasSpare() {
 		c.Nodes++ // the spare node that joins and leaves
 	}

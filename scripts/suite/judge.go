@@ -293,6 +293,9 @@ func judgeChanges(p *report.Page, f runInfo, ops []history.Op, dir string) {
 	p.Operations, p.Acknowledged = check.Changes(ops)
 	p.HasChanges, p.Lost, p.Recovered = true, set.Lost, set.Recovered
 	progress := check.Recovered(ops, f.Faults, f.Calm, f.servingNodes(), recoveryLimit)
+	if f.ChangesEnded {
+		progress.Verdict = check.Untested(progress.Verdict.Check, "needs changes until the end of the run")
+	}
 	p.Progress = &progress
 	p.Services = check.Services(ops, f.Faults, f.Calm)
 	p.Verdicts = append(p.Verdicts, set.Verdict, check.Register(ops, linearizableTime+f.Time/20, dir), progress.Verdict)

@@ -53,6 +53,28 @@ func (r *run) useToken(ctx context.Context) error {
 	return err
 }
 
+// deniesByDefault reports whether the run limits access as the production guide does. The grant needs clients with
+// addresses in the lab's network, and a release that has grants. Links between clusters would need more grants.
+func (r *run) deniesByDefault() bool {
+	return r.lab.TLS && r.lab.Namespaces && r.lab.OtherBinary == "" && r.far == nil && r.operator == nil && r.paths == nil
+}
+
+// denyByDefault admits the Ice and RMR clients by a grant for their network, and then sets the access default to deny.
+func (r *run) denyByDefault(ctx context.Context) error {
+	c := r.nodes[0].Client(client.Config{})
+	defer c.Close()
+
+	every := []string{">"}
+	grant := api.Grant{Who: r.lab.Network(), Permissions: api.Permissions{Manage: every, Publish: every, Subscribe: every}}
+	if _, err := c.SetGrant(ctx, grant, false); err != nil {
+		return fmt.Errorf("grant access to %s: %w", grant.Who, err)
+	}
+	if _, err := c.SetAccessDefault(ctx, "deny", false); err != nil {
+		return fmt.Errorf("set the access default: %w", err)
+	}
+	return nil
+}
+
 // startNodes starts the first nodes of one of a lab's clusters and waits until they are all ready members.
 func startNodes(ctx context.Context, l *lab.Lab, nodes []workload.Node) error {
 	site := l.Site(nodes[0].Name != l.Nodes[0].Name)[:len(nodes)]

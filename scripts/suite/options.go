@@ -56,7 +56,7 @@ A step of a scenario is "TIME VERB [for TIME]". A node is n1, leader, follower o
 With two clusters, w1 to w3 are the far nodes, and a SITE is east or west.
 ` + nemesis.Help(func(nemesis.Mode) bool { return true }) + "    " +
 		strings.ReplaceAll(scenario.ExpectationSyntax, ", or ", "\n    ") + "\n    " + scenario.AwaitSyntax +
-		"\n\nSee docs/operate/failure-testing.md."
+		"\n    " + scenario.QuietSyntax + "\n\nSee docs/operate/failure-testing.md."
 }
 
 // wrapKinds lists the kinds of fault in the second column of the help text.

@@ -106,6 +106,10 @@ func (o *options) compile() (err error) {
 			return o.scenarioError(&scenario.LineError{Line: s.Line, Err: fmt.Errorf("%s %s", s.Verb, reason)})
 		}
 	}
+	if q := o.scenario.Quiet; q != nil && (o.Workload.operated() || o.Workload.has(paths) || o.Workload.has("members")) {
+		return o.scenarioError(&scenario.LineError{Line: q.Line,
+			Err: errors.New("quiet cannot run under the workloads members and paths, or one with procedures")})
+	}
 	o.Nemesis = o.scenario.Kinds()
 	o.Time = max(o.Time, setUpTime+o.scenario.End+minQuietTime)
 	return o.checkExpectations()

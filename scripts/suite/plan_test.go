@@ -154,3 +154,13 @@ func TestDefaultRunAndItsRepetitionBeginWithAKillAndAPartition(t *testing.T) {
 		}
 	}
 }
+
+func TestQuietIsRefusedUnderWorkloadsThatItCannotStop(t *testing.T) {
+	file := writeScenario(t, "1s quiet")
+	for name, refused := range map[string]bool{"events": false, "members": true, procedures: true, paths: true} {
+		_, err := parseOptions([]string{"--scenario", file, "--workload", name})
+		if got := err != nil && strings.Contains(err.Error(), "quiet cannot run"); got != refused {
+			t.Errorf("%s: got %v, want refused = %t", name, err, refused)
+		}
+	}
+}

@@ -74,6 +74,8 @@ type run struct {
 	programs   *workload.Programs
 	// operator is nil unless the run has programs. Its procedures change nodes and far.
 	operator *operator.Operator
+	// stopChanges ends the workloads' changes, and waits for those in flight.
+	stopChanges func()
 	// stopBalancer is nil unless the run has a balancer.
 	stopBalancer func()
 }
@@ -288,6 +290,11 @@ func (r *run) formCluster(ctx context.Context) error {
 	}
 	if r.lab.TLS && r.operator == nil { // a new cluster knows no token
 		if err := r.useToken(ctx); err != nil {
+			return err
+		}
+	}
+	if r.deniesByDefault() {
+		if err := r.denyByDefault(ctx); err != nil {
 			return err
 		}
 	}

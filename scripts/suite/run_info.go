@@ -74,6 +74,8 @@ type runInfo struct {
 	// ScenarioName is the file name of the scenario, if the run followed one.
 	ScenarioName string              `json:"scenario_name,omitempty"`
 	Expectations []check.Expectation `json:"expectations,omitempty"`
+	// ChangesEnded is set if the scenario has reached its line "quiet".
+	ChangesEnded bool `json:"changes_ended,omitempty"`
 	// Flaws lists the steps that could not run.
 	Flaws []check.Omission `json:"flaws,omitempty"`
 	// External is set if the user started the cluster. Such a run has no committed log and no notes about processes.

@@ -226,30 +226,25 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 		all.Go(func() { r.programs.Run(ctx) })
 		return
 	}
-	if r.graph != nil {
-		all.Go(func() { r.graph.Run(ctx) })
+
+	changing, cancel := context.WithCancel(ctx)
+	var changers sync.WaitGroup
+	r.makeChanges(changing, &changers)
+	all.Go(changers.Wait)
+	r.stopChanges = func() {
+		cancel()
+		changers.Wait()
 	}
+
 	if r.apps != nil {
 		all.Go(func() { r.apps.Run(ctx) })
-	}
-	if r.routes != nil {
-		all.Go(func() { r.routes.Run(ctx) })
-	}
-	if r.meids != nil {
-		all.Go(func() { r.meids.Run(ctx) })
 	}
 	if r.events != nil {
 		all.Go(func() { r.events.Run(ctx) })
 		all.Go(func() { r.steering.Run(ctx) })
 	}
-	if r.members != nil {
-		all.Go(func() { r.members.Run(ctx) })
-	}
 	if r.bursts != nil {
 		all.Go(func() { r.bursts.Run(ctx) })
-	}
-	if r.bulk != nil {
-		all.Go(func() { r.bulk.Run(ctx) })
 	}
 	if r.backlogs != nil {
 		all.Go(func() { r.backlogs.Run(ctx) })
@@ -266,9 +261,6 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 	if r.durable != nil {
 		all.Go(func() { r.durable.Run(ctx) })
 	}
-	if r.records != nil {
-		all.Go(func() { r.records.Run(ctx, r.nodes) })
-	}
 	if r.graph != nil && r.lab != nil {
 		all.Go(func() { workload.Watch(ctx, r.log, r.nodes) })
 	}
@@ -277,6 +269,31 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 		stale.Sinks = r.apps.Sinks()
 	}
 	all.Go(func() { stale.Run(ctx) })
+}
+
+// makeChanges starts the clients that change the replicated state.
+func (r *run) makeChanges(ctx context.Context, all *sync.WaitGroup) {
+	if r.graph != nil {
+		all.Go(func() { r.graph.Run(ctx) })
+	}
+	if r.routes != nil {
+		all.Go(func() { r.routes.Run(ctx) })
+	}
+	if r.meids != nil {
+		all.Go(func() { r.meids.Run(ctx) })
+	}
+	if r.members != nil {
+		all.Go(func() { r.members.Run(ctx) })
+	}
+	if r.bulk != nil {
+		all.Go(func() { r.bulk.Run(ctx) })
+	}
+	if r.records != nil {
+		all.Go(func() { r.records.Run(ctx, r.nodes) })
+	}
+	if r.steering != nil {
+		all.Go(func() { r.steering.Change(ctx) })
+	}
 	if r.options.Workload.changes() {
 		own := workload.OwnWriter{Log: r.log, Nodes: r.nodes, Seed: r.options.Seed}
 		all.Go(func() { own.Run(ctx) })

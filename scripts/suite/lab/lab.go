@@ -67,6 +67,8 @@ type Lab struct {
 	NATS bool `json:"nats,omitempty"`
 	// TLS is set if the nodes have certificates, and so need join tokens.
 	TLS bool `json:"tls,omitempty"`
+	// Advertise is as in [Config].
+	Advertise bool `json:"advertise,omitempty"`
 	// Cuts holds the directions in which packets are dropped, by fault name.
 	Cuts map[string][]Cut `json:"cuts,omitempty"`
 	// Lines holds the degraded network paths, by fault name. Wire is the process that emulates them.
@@ -128,6 +130,9 @@ type Config struct {
 	NATS bool
 	// TLS gives each node a certificate and a gossip key.
 	TLS bool
+	// Advertise makes every second node bind all addresses and advertise its own, as a pod does, until it moves. It
+	// takes effect only with namespaces, and excludes StartSuccessor.
+	Advertise bool
 	// Loopback makes a lab without namespaces, even for root.
 	Loopback bool
 	// Stay makes the lab persistent: it outlives this process.
@@ -143,7 +148,8 @@ func Create(c Config) (*Lab, error) {
 	}
 	root := os.Geteuid() == 0 && !c.Loopback
 	l := &Lab{Namespaces: root, Disks: root && c.Disks, Clocks: root && c.Clocks && ClocksSupported(), Flags: c.Flags,
-		NATS: c.NATS, TLS: c.TLS, Replicas: c.Replicas, NamedHost: c.NamedHost, Cuts: map[string][]Cut{}}
+		NATS: c.NATS, TLS: c.TLS, Replicas: c.Replicas, NamedHost: c.NamedHost, Advertise: root && c.Advertise,
+		Cuts: map[string][]Cut{}}
 	if !c.Stay {
 		l.Owner = self()
 	}

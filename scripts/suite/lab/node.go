@@ -129,7 +129,7 @@ func (n *Node) arguments() []string {
 	case join == nil && (n != n.lab.Site(n.Far)[0] || n.Replaced || n.Moves > 0):
 		join = n.lab.others(n, (*Node).Peer)
 	}
-	args := []string{"start", "--data", data, "--id", n.Name, "--bind", n.Host, "--peer", n.Peer()}
+	args := append([]string{"start", "--data", data, "--id", n.Name}, n.addressFlags()...)
 	if n.lab.Namespaces { // floe needs these flags to listen on a non-loopback address
 		args = append(args, "--allow-from", n.lab.Network())
 		if !n.lab.TLS {
@@ -150,7 +150,7 @@ func (n *Node) arguments() []string {
 		args = append(args, "--rejoin")
 	}
 	if n.lab.NATS {
-		args = append(args, "--nats", n.NATS())
+		args = append(args, "--nats", fmt.Sprintf(":%d", NATSPort))
 	}
 	if n.NonVoter {
 		args = append(args, "--non-voter")
@@ -161,6 +161,14 @@ func (n *Node) arguments() []string {
 		args = append(args, "--join", strings.Join(join, ","))
 	}
 	return append(append(args, n.lab.Flags...), n.next.flags...)
+}
+
+// addressFlags returns the flags that say where the node listens, and where the others reach it.
+func (n *Node) addressFlags() []string {
+	if n.lab.Advertise && n.Number%2 == 0 && n.Moves == 0 {
+		return []string{"--bind", "0.0.0.0", "--advertise", n.Host}
+	}
+	return []string{"--bind", n.Host, "--peer", n.Peer()}
 }
 
 // Start starts the node unless it is running. It does not wait until the node serves.

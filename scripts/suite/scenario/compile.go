@@ -17,6 +17,8 @@ type Scenario struct {
 	Steps        []schedule.Step
 	Expectations []Expectation
 	Waits        []Wait
+	// Quiet, if not nil, is the line at which the workloads stop making changes, for the rest of the run.
+	Quiet *Wait
 	// End is when the faults that are still in effect are healed.
 	End time.Duration
 	// AtStart holds the faults that happen while the cluster forms.
@@ -25,14 +27,19 @@ type Scenario struct {
 	Lasting *schedule.Step
 }
 
-// Wait is a line that stops the clock until every node is a ready member.
+// Wait is a line that stops the clock until a condition holds.
 type Wait struct {
 	Line int
 	At   time.Duration
 }
 
-// AwaitSyntax is the text of such a line, after its time.
-const AwaitSyntax = "await ready"
+// The texts of such lines, after their time.
+const (
+	// AwaitSyntax waits until every node is a ready member.
+	AwaitSyntax = "await ready"
+	// QuietSyntax waits for the workloads' last changes.
+	QuietSyntax = "quiet"
+)
 
 // Faults returns all faults of the scenario.
 func (s *Scenario) Faults() []schedule.Step {
@@ -127,6 +134,9 @@ func (c *compiler) add(words []string) error {
 	if strings.EqualFold(words[0], "await") {
 		return c.addWait(words)
 	}
+	if strings.EqualFold(words[0], QuietSyntax) {
+		return c.addQuiet(words)
+	}
 	remedy, nodes, err := c.cluster.ParseRemedy(words)
 	switch {
 	case errors.Is(err, nemesis.ErrUnknownVerb):
@@ -145,6 +155,14 @@ func (c *compiler) addWait(words []string) error {
 		return fmt.Errorf("%s needs a cluster without faults: %w", AwaitSyntax, inEffect(c.Steps[i]))
 	}
 	c.Waits = append(c.Waits, Wait{Line: c.line, At: c.now})
+	return nil
+}
+
+func (c *compiler) addQuiet(words []string) error {
+	if len(words) > 1 || c.Quiet != nil {
+		return errors.New("quiet lasts until the end of the run, so it takes no arguments and occurs once")
+	}
+	c.Quiet = &Wait{Line: c.line, At: c.now}
 	return nil
 }
 
@@ -277,6 +295,8 @@ func (c *compiler) addLasting(words []string) error {
 	switch {
 	case err != nil:
 		return err
+	case c.Quiet != nil:
+		return fmt.Errorf("a lasting fault needs changes, but line %d has ended them", c.Quiet.Line)
 	case nemesis.Of(s.Kind).Mode != nemesis.Overlapping:
 		return fmt.Errorf("%s cannot be the lasting fault", s.Verb)
 	case s.Length == 0:

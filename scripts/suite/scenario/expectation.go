@@ -79,6 +79,9 @@ func (c *compiler) addExpectation(words []string) error {
 	if slices.Contains(e.Nodes, schedule.Others) && len(c.Steps[len(c.Steps)-1].Victims) == len(c.cluster.Names) {
 		return errors.New("there are no others, because the latest fault hit all nodes")
 	}
+	if positive, _ := e.Condition.Positive(); positive == Changes && c.Quiet != nil {
+		return fmt.Errorf("this expectation makes changes, but line %d has ended them", c.Quiet.Line)
+	}
 	c.Expectations = append(c.Expectations, e)
 	return nil
 }

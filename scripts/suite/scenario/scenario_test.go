@@ -239,3 +239,25 @@ func TestAwaitNeedsAClusterWithoutFaults(t *testing.T) {
 		}
 	}
 }
+
+func TestQuietEndsTheChangesForTheRestOfTheRun(t *testing.T) {
+	s, err := compile("1s kill n1\n1s expect changes within 1s\n2s quiet\n3s start n1\n3s expect events within 5s", three)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d := cmp.Diff(s.Quiet, &scenario.Wait{Line: 3, At: 2 * time.Second}); d != "" {
+		t.Errorf("quiet (-got +want):\n%s", d)
+	}
+
+	for text, want := range map[string]string{
+		"1s quiet for 2s":                       "takes no arguments",
+		"1s quiet\n2s quiet":                    "occurs once",
+		"1s quiet\n2s expect changes within 1s": "line 1 has ended them",
+		"1s quiet\n2s expect no changes for 1s": "line 1 has ended them",
+		"1s quiet\nlasting kill n1 for 10s":     "line 1 has ended them",
+	} {
+		if _, err := compile(text, three); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"floe/scripts/suite/history"
@@ -55,6 +56,19 @@ func settle(ctx context.Context, complete func() bool) {
 	for ctx.Err() == nil && !complete() {
 		sleep(ctx, 500*time.Millisecond)
 	}
+}
+
+// padding makes one message in largeEvery larger than the buffers of 64 KiB, so that it takes several reads and writes.
+var padding = strings.Repeat(" 123456789", 7000)
+
+const largeEvery = 251
+
+// padded returns the payload that carries the text of the message with this number.
+func padded(text string, seq uint64) string {
+	if seq%largeEvery == 20 { // early, because the numbers restart with each connection
+		return text + padding
+	}
+	return text
 }
 
 // create makes a topic and records the operation.

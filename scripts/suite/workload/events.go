@@ -157,12 +157,15 @@ func (e *Events) behind() bool {
 
 // payload encodes an event's origin, sequence number, cost and send time.
 func payload(s check.Publication) string {
-	return fmt.Sprintf("%s %s %d %d %d", s.Topic, s.Publisher, s.Seq, s.Cost, s.Start)
+	return padded(fmt.Sprintf("%s %s %d %d %d", s.Topic, s.Publisher, s.Seq, s.Cost, s.Start), s.Seq)
 }
 
-// parsePayload decodes a payload. Unreadable fields stay zero, which the check reports.
+// parsePayload decodes a payload. An altered one has no number, which the check reports.
 func parsePayload(text string) (s check.Publication) {
 	_, _ = fmt.Sscanf(text, "%s %s %d %d %d", &s.Topic, &s.Publisher, &s.Seq, &s.Cost, &s.Start)
+	if payload(s) != text {
+		s.Seq = 0
+	}
 	return s
 }
 

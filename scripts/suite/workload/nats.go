@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,18 @@ const (
 // natsSubjects lists the subjects of a publisher.
 var natsSubjects = []string{check.NATSTopic, check.NATSPlain, check.NATSQueue}
 
+// natsSubscriptions returns the subjects and queue groups of the i-th node's subscriber. The nodes differ, so that one's
+// interest cannot stand in for another's, and so that some requests must cross to another node.
+func natsSubscriptions(i int) map[string]string {
+	switch i % 3 {
+	case 1:
+		return map[string]string{"*.topic": "", "*.plain": "", check.NATSQueue: "workers", check.NATSRequest: "responders"}
+	case 2:
+		return map[string]string{check.NATSTopic: "", check.NATSPlain: ""}
+	}
+	return map[string]string{check.NATSTopic: "", check.NATSPlain: "", check.NATSQueue: "workers", check.NATSRequest: "responders"}
+}
+
 // Setup creates the topic and subscribes. The cluster must be healthy.
 func (w *NATS) Setup() error {
 	if !create(w.Log, "setup", w.Nodes[0], check.NATSTopic) {
@@ -45,8 +58,8 @@ func (w *NATS) Setup() error {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stopSubscribers = cancel
-	for _, n := range w.Nodes {
-		c := &natsClient{records: w.Records, node: n, role: "subscriber"}
+	for i, n := range w.Nodes {
+		c := &natsClient{records: w.Records, node: n, role: "subscriber", subscriptions: natsSubscriptions(i)}
 		if err := c.subscribe(); err != nil {
 			return fmt.Errorf("subscribe through %s: %w", n.Name, err)
 		}
@@ -97,6 +110,8 @@ type natsClient struct {
 	records *history.Log
 	node    Node
 	role    string
+	// subscriptions maps a subscriber's subjects to their queue groups, or to "".
+	subscriptions map[string]string
 
 	conn       *nats.Conn
 	closed     chan struct{}
@@ -139,6 +154,8 @@ func (c *natsClient) next(subject string) check.NATSRecord {
 		Span: check.Span{Start: c.records.Now()}}
 }
 
+func natsPayload(r check.NATSRecord) []byte { return []byte(padded(r.Payload(), r.Seq)) }
+
 func (c *natsClient) record(r check.NATSRecord, err error) {
 	r.End, r.Outcome = c.records.Now(), history.OK
 	if err != nil {
@@ -154,7 +171,7 @@ func (c *natsClient) publish() {
 	for range natsRounds {
 		for _, subject := range natsSubjects {
 			r := c.next(subject)
-			sent, err = append(sent, r), errors.Join(err, c.conn.Publish(c.node.Prefix+subject, []byte(r.Payload())))
+			sent, err = append(sent, r), errors.Join(err, c.conn.Publish(c.node.Prefix+subject, natsPayload(r)))
 		}
 	}
 	err = errors.Join(err, c.conn.FlushTimeout(Patience))
@@ -165,9 +182,9 @@ func (c *natsClient) publish() {
 
 func (c *natsClient) request() {
 	r := c.next(check.NATSRequest)
-	reply, err := c.conn.Request(c.node.Prefix+r.Subject, []byte(r.Payload()), Patience)
+	reply, err := c.conn.Request(c.node.Prefix+r.Subject, natsPayload(r), Patience)
 	if err == nil {
-		r.Reply = string(reply.Data)
+		r.Reply = strings.TrimSuffix(string(reply.Data), padding)
 	}
 	c.record(r, err)
 }
@@ -181,9 +198,7 @@ func (c *natsClient) subscribe() error {
 	if c.messages == nil {
 		c.messages = make(chan *nats.Msg, natsBuffer)
 	}
-	for subject, group := range map[string]string{
-		check.NATSTopic: "", check.NATSPlain: "", check.NATSQueue: "workers", check.NATSRequest: "responders",
-	} {
+	for subject, group := range c.subscriptions {
 		_, failed := c.conn.ChanQueueSubscribe(c.node.Prefix+subject, group, c.messages)
 		err = errors.Join(err, failed)
 	}
@@ -220,8 +235,8 @@ func (c *natsClient) arrived(m *nats.Msg) {
 	r := check.NATSRecord{Subscriber: c.name(), Node: c.node.Name, Span: check.Span{Start: now, End: now},
 		Subject: strings.TrimPrefix(m.Subject, c.node.Prefix)}
 	_, err := fmt.Sscanf(string(m.Data), "%s %d", &r.Publisher, &r.Seq)
-	if err != nil || r.Payload() != string(m.Data) {
-		r.Publisher, r.Seq = string(m.Data), 0 // the check reports this as a message that was never published
+	if err != nil || !bytes.Equal(natsPayload(r), m.Data) {
+		r.Publisher, r.Seq = fmt.Sprintf("%.100s", m.Data), 0 // the check reports this as a message that was never published
 	}
 	c.records.Write(r)
 	if m.Reply != "" {

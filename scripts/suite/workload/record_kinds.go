@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"floe/fsm"
@@ -273,7 +274,9 @@ func grantRecord(c recordClient, number, variant int) record {
 func listGrants(c recordClient, found foundFunc) error {
 	all, err := c.Grants(c.ctx)
 	for _, g := range all {
-		found(g.Who, g.Permissions)
+		if strings.Contains(g.Who, check.RecordPrefix) { // the run has a grant of its own
+			found(g.Who, g.Permissions)
+		}
 	}
 	return err
 }

@@ -56,14 +56,17 @@ func (s *Steering) Setup() error {
 	return errors.Join(errs...)
 }
 
-// Run changes the pairs and publishes until ctx is done.
+// Run publishes until ctx is done.
 func (s *Steering) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for _, n := range s.Nodes {
 		all.Go(func() { pace(ctx, eventPace, func() { s.publishThrough(ctx, n) }) })
 	}
+}
 
+// Change changes the pairs until ctx is done.
+func (s *Steering) Change(ctx context.Context) {
 	random := stream(s.Seed, 3900)
 	turn := 0
 	sleep(ctx, pairChangePace) // a node can only keep a stale fan-out if it has had an event
@@ -84,7 +87,7 @@ func catchUp(c *topicClient) error {
 }
 
 // publishThrough publishes until a request fails. It connects before it reads, so that no event goes to a process
-// that has started since the read.
+// that has started since the read. A node that is cut off gets events too, so that it has caches to outdate.
 func (s *Steering) publishThrough(ctx context.Context, n Node) {
 	conn, err := n.dialIce()
 	if err != nil {
@@ -99,19 +102,21 @@ func (s *Steering) publishThrough(ctx context.Context, n Node) {
 		for i := range s.pairs {
 			states[&s.pairs[i]] = s.pairs[i].state.Load()
 		}
-		if catchUp(c) != nil {
-			return
-		}
+		caughtUp := catchUp(c) == nil
 		for p, state := range states {
-			if state != nil && s.publishOnPair(conn, n, p, state) != nil {
+			if state != nil && s.publishOnPair(conn, n, p, state, caughtUp) != nil {
 				return
 			}
+		}
+		if !caughtUp {
+			return
 		}
 	}
 }
 
-// publishOnPair records only the events that overlap no change of the pair. It fails if the connection is unusable.
-func (s *Steering) publishOnPair(conn *ice.Conn, n Node, p *steeredPair, state *check.PairState) error {
+// publishOnPair records an event only if the node has caught up, and the event overlaps no change of the pair. It fails
+// if the connection is unusable.
+func (s *Steering) publishOnPair(conn *ice.Conn, n Node, p *steeredPair, state *check.PairState, caughtUp bool) error {
 	for end, costs := range pairEventCosts {
 		for _, cost := range costs {
 			if state.IDs[end] == 0 || p.state.Load() != state {
@@ -126,7 +131,7 @@ func (s *Steering) publishOnPair(conn *ice.Conn, n Node, p *steeredPair, state *
 			if err != nil && !e.NoTopic {
 				return err
 			}
-			if p.state.Load() == state {
+			if caughtUp && p.state.Load() == state {
 				s.Records.Write(e)
 			}
 		}

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"floe/scripts/suite/check"
@@ -74,6 +75,10 @@ func (e *Events) add(conn *ice.Conn, n Node, topic string, kind int) error {
 	t, err := conn.TopicProxy(n.Prefix+topic, Patience)
 	if err != nil {
 		return err
+	}
+	isOwn := func(e proto.Endpoint) bool { return e.Host == n.IceHost }
+	if n.Within != nil && !slices.ContainsFunc(t.Endpoints, isOwn) { // Ice would dial these, unlike the suite's client
+		return fmt.Errorf("the proxy of %s lacks the node's address %s: %v", topic, n.IceHost, t.Endpoints)
 	}
 	return conn.Subscribe(t.Identity, qos, proxy, Patience)
 }

@@ -162,3 +162,14 @@ func TestCanonicalProxyIgnoresEndpointOrder(t *testing.T) {
 		t.Error(d)
 	}
 }
+
+func TestLargePayloadIsCheckedToItsEnd(t *testing.T) {
+	sent := check.Publication{Topic: "ev-A", Publisher: "n1-twoway-1", Seq: 20, Cost: 3, Start: 7}
+	text := payload(sent)
+	if got := parsePayload(text); got != sent || len(text) <= 64<<10 {
+		t.Errorf("%d bytes read back as %+v, want more than 64 KiB and %+v", len(text), got, sent)
+	}
+	if got := parsePayload(text[:len(text)-1]); got.Seq != 0 {
+		t.Errorf("a truncated payload reads back as %+v", got)
+	}
+}
