@@ -14,7 +14,12 @@ import (
 func (h *Hub) Hold(serials map[uint64]bool) { h.replaceHolds(&h.held, serials) }
 
 // Withhold is [Hub.Hold] with a separate set, for receivers that have lost their permission. It holds queue groups too.
-func (h *Hub) Withhold(serials map[uint64]bool) { h.replaceHolds(&h.withheld, serials) }
+func (h *Hub) Withhold(serials map[uint64]bool) {
+	if old := h.withheld.Load(); old != nil && !maps.Equal(*old, serials) {
+		h.sweep() // a removed subscription leaves the set too, and must not get its events meanwhile
+	}
+	h.replaceHolds(&h.withheld, serials)
+}
 
 func (h *Hub) replaceHolds(set *atomic.Pointer[map[uint64]bool], serials map[uint64]bool) {
 	old := set.Swap(&serials)

@@ -23,6 +23,23 @@ func TestWithheldSubscriptionGetsItsEventsOnlyAfterItIsReleased(t *testing.T) {
 	})
 }
 
+func TestWithheldSubscriptionGetsNoEventWhenItIsRemoved(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := retryForeverGroup("s")
+		run, serial := startRun(t, g, syncedConfig(t)), g.View().Graph.Topic("a").Subscriptions[0].Serial
+		run.Withhold(map[uint64]bool{serial: true})
+		run.publish(0, 10)
+		time.Sleep(2 * time.Second)
+
+		g.unsubscribe("a", "s")
+		run.Withhold(nil) // before the hub's own sweep
+		time.Sleep(2 * time.Second)
+		if delivered := run.Total().Delivered; delivered > 0 {
+			t.Errorf("%d events were delivered", delivered)
+		}
+	})
+}
+
 func TestQueueGroupIsPausedButDoesNotWaitForOlderEvents(t *testing.T) {
 	withDurableTopic(t, func(t *testing.T, run *durableRun) {
 		group := run.useGroup()
