@@ -1,6 +1,7 @@
 package credentials
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -150,6 +151,17 @@ func TestWaitingSubscriptionOutlastsTheRemovalOfOthers(t *testing.T) {
 		if hasExpired() || hasForeign() {
 			t.Errorf("still subscribed: with an expired certificate %t, with a removed CA %t", hasExpired(), hasForeign())
 		}
+	})
+}
+
+func TestSubscriptionOfAnEndedPolicyWaitsOnlyWithABacklog(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := startDurableSite(t, func(_ *node, k *Keeper) {
+			k.Backlogged = func(context.Context, []uint64) []uint64 { return nil }
+		})
+		s.CommitAt(time.Now(), fsm.DropPolicy{Pattern: "t"})
+		s.setCredentials(s.expiredCredential(time.Second))
+		s.after(time.Second, "removed")
 	})
 }
 

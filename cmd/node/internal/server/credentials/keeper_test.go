@@ -93,7 +93,8 @@ func startSite(t *testing.T, changes ...func(*node, *Keeper)) *site {
 		s.nodes[id] = n
 		s.do(fsm.SetMember{Member: fsm.Member{ID: id}})
 		k := &Keeper{Cluster: n, Ice: n.source, Dial: s.dial, Log: hclog.NewNullLogger(),
-			Withhold: func(serials map[uint64]bool) { n.withheld.Store(len(serials) > 0) }}
+			Withhold:   func(serials map[uint64]bool) { n.withheld.Store(len(serials) > 0) },
+			Backlogged: func(_ context.Context, serials []uint64) []uint64 { return serials }}
 		for _, change := range changes {
 			change(n, k)
 		}
