@@ -44,7 +44,7 @@ func TestPlantedPatchesApply(t *testing.T) {
 	}
 	// The server is patched separately, so that the many packages between it and the others need no new build.
 	ofServer := func(patch string) bool {
-		return strings.Contains(patch, "/problem-") || strings.Contains(patch, "/relay-")
+		return strings.Contains(patch, "/problem-") || strings.Contains(patch, "/relay-") || strings.Contains(patch, "/address-")
 	}
 	ofOthers := func(patch string) bool { return !ofServer(patch) }
 	buildPatched(t, slices.DeleteFunc(slices.Clone(patches), ofServer), "./cluster", "./transport/nats")
