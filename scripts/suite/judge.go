@@ -297,6 +297,7 @@ func judgeChanges(p *report.Page, f runInfo, ops []history.Op, dir string) {
 		progress.Verdict = check.Untested(progress.Verdict.Check, "needs changes until the end of the run")
 	}
 	p.Progress = &progress
+	p.ChangesEnded = f.ChangesEnded
 	p.Services = check.Services(ops, f.Faults, f.Calm)
 	p.Verdicts = append(p.Verdicts, set.Verdict, check.Register(ops, linearizableTime+f.Time/20, dir), progress.Verdict)
 	p.Verdicts = append(p.Verdicts, check.MajorityServes(ops, f.Steady, f.Majority),

@@ -179,3 +179,21 @@ func membersReportedBy(ctx context.Context, n workload.Node) ([]api.Member, erro
 	defer c.Close()
 	return c.Members(ctx)
 }
+
+// checkAdvertised returns an error if a member publishes its wildcard address. No workload would notice that for HTTP or
+// NATS, because their clients are given the addresses.
+func checkAdvertised(ctx context.Context, n workload.Node) error {
+	members, err := membersReportedBy(ctx, n)
+	if err != nil {
+		return err
+	}
+
+	for _, m := range members {
+		for listener, addresses := range m.Addresses {
+			if listener != "rmr-bound" && strings.Contains(strings.Join(addresses, " "), "0.0.0.0") {
+				return fmt.Errorf("node %s advertises its listener %s at %s", m.ID, listener, strings.Join(addresses, ", "))
+			}
+		}
+	}
+	return nil
+}

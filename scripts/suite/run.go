@@ -298,6 +298,11 @@ func (r *run) formCluster(ctx context.Context) error {
 			return err
 		}
 	}
+	if r.lab.Advertise {
+		if err := checkAdvertised(ctx, r.nodes[0]); err != nil {
+			return err
+		}
+	}
 	r.watch.digests(ctx, r.nodes)
 	for i := range r.nodes {
 		r.gatherFrom(i) // before a large change causes the first entries to be compacted

@@ -49,6 +49,7 @@ type Page struct {
 	LeaderChanges int                  `json:"leader_changes"`
 	Verdicts      []check.Verdict      `json:"verdicts"`
 	Progress      *check.Progress      `json:"progress,omitempty"`
+	ChangesEnded  bool                 `json:"changes_ended,omitempty"` // the run had a quiet stretch, which Progress does not cover
 	Services      []check.Service      `json:"services,omitempty"`
 	Converged     *check.CatchUpResult `json:"converged,omitempty"`
 	Events        *check.EventResult   `json:"events,omitempty"`

@@ -124,7 +124,7 @@ func (p *Page) Facts() []Fact {
 	}
 	text := count(observed, "observed fault", "observed faults") + " and " +
 		count(p.LeaderChanges, "leader change", "leader changes")
-	if p.Progress != nil {
+	if p.Progress != nil && !p.ChangesEnded {
 		text += fmt.Sprintf("; changes succeeded in %s of all seconds", percent(p.Progress.Availability))
 	}
 	facts = append(facts, Fact{Label: "Faults", Text: text})
