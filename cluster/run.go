@@ -199,7 +199,8 @@ func (n *Node) errNoRaft() error {
 }
 
 // StopBy sets a deadline for Run to return by, once its context is done. It shortens the optional steps of the
-// shutdown: the leadership transfer and gossip's leave message. Call it before cancelling Run's context.
+// shutdown: the leadership transfer and gossip's leave message. Call it before cancelling Run's context. From the first
+// call on, no removal counts on this node for a quorum, and no leader chooses it as its successor.
 func (n *Node) StopBy(deadline time.Time) {
 	if ri := n.instance.Load(); ri != nil {
 		ri.stopBy.Store(&deadline)

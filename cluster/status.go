@@ -113,6 +113,9 @@ func (n *Node) hello() discovery.Hello {
 	if cannotStore != nil {
 		h.CannotStore = cannotStore.Error()
 	}
+	if ri := n.instance.Load(); ri != nil && ri.stopBy.Load() != nil {
+		h.CannotStore = discovery.Stopping
+	}
 	if leader == "" {
 		h.Electorate = n.peers.Electorate()
 	}
@@ -234,8 +237,8 @@ func (n *Node) checkFollowing() error {
 }
 
 // CanStore returns nil if the node with that id, which may be this one, can store a change now: it responds, is a
-// member that keeps up with a leader, and has a working disk with space. A node that is slow or draining can. Otherwise
-// CanStore returns a human-readable reason.
+// member that keeps up with a leader, has a working disk with space, and is not stopping. A node that is slow or draining
+// can. Otherwise CanStore returns a human-readable reason.
 func (n *Node) CanStore(ctx context.Context, id string) error {
 	h, err := n.peers.HelloTo(ctx, id)
 	if err != nil {
@@ -244,7 +247,7 @@ func (n *Node) CanStore(ctx context.Context, id string) error {
 	return h.CanStore()
 }
 
-// checkStoring is CanStore for this node. Other nodes get its result in hellos.
+// checkStoring is CanStore for this node, apart from a stop. Other nodes get its result in hellos.
 func (n *Node) checkStoring() error {
 	ri := n.instance.Load()
 	if ri == nil {

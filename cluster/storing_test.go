@@ -57,6 +57,44 @@ func TestNoCommandReliesOnAVoterThatCannotStore(t *testing.T) {
 	}
 }
 
+// A node may serve its clients for seconds between the beginning of its stop and the end of its Raft.
+func TestNoCommandReliesOnAVoterThatIsStopping(t *testing.T) {
+	for _, place := range []int{0, 2} { // the leader and a follower
+		bubble(t, func(t *testing.T) {
+			c := clustertest.New(t, 3)
+			n2, ctx := c.Nodes[1], t.Context()
+			stopping := c.Nodes[place].Name
+			c.Nodes[place].StopBy(time.Now().Add(time.Hour))
+
+			for command, err := range map[string]error{
+				"leave":  n2.Leave(ctx, "test"),
+				"remove": second(c.Nodes[0].Remove(ctx, "n2", true, "test")),
+			} {
+				wantCode(t, command, err, cluster.CodeQuorum)
+				if want := "node " + stopping + " cannot: it is stopping"; err == nil || !strings.Contains(err.Error(), want) {
+					t.Errorf("%s = %v, want %q", command, err, want)
+				}
+			}
+
+			must(t, second(n2.Remove(ctx, stopping, false, "test")))
+			mustPropose(t, n2, create("a"))
+		})
+	}
+}
+
+func TestLeaderThatStopsPassesOverAVoterThatIsStopping(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+		time.Sleep(3 * time.Second) // until the cluster is idle
+		n2.StopBy(time.Now().Add(time.Hour))
+		n1.Stop()
+		if got := c.Leader(); got != n3 {
+			t.Errorf("leader = %s, want n3", got.Name)
+		}
+	})
+}
+
 func TestRemovalWaitsBrieflyForAVoterThatCannotStoreYet(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)

@@ -72,6 +72,9 @@ type Hello struct {
 // RoleOutOfService is the role of a member that takes no part in Raft.
 const RoleOutOfService = "out of service"
 
+// Stopping is the value of CannotStore from the beginning of the sender's stop. Its Raft may run for some seconds more.
+const Stopping = "it is stopping"
+
 // CanAdmit reports whether the sender can forward a join request to a leader.
 func (h Hello) CanAdmit() bool { return h.State == logstore.Member && h.Leader != "" }
 

@@ -118,6 +118,9 @@ func (l *Leader) awaitCaughtUp(ctx context.Context, id string) error {
 		if h.Halted {
 			return rpc.Refuse(rpc.CodeLagging, "node %s stopped applying entries and cannot lead", id)
 		}
+		if h.CannotStore == discovery.Stopping {
+			return rpc.Refuse(rpc.CodeLagging, "node %s is stopping and cannot lead", id)
+		}
 		failed := l.transferFailed.Load()
 		replicates := failed == nil || l.Followers.ReplicatedAfter(id, *failed)
 		if applied >= index && unable == nil && replicates {

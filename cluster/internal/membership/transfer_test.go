@@ -38,6 +38,7 @@ func TestLeadershipIsOfferedOnlyToAVoterThatHasCaughtUp(t *testing.T) {
 		"halted":         {"vv", "n2", func(c *fakeCluster) { c.hellos["n2"].Halted = true }, "", "stopped applying", 0},
 		"full":           {"vv", "n2", func(c *fakeCluster) { c.hellos["n2"].Full = true }, "", "no disk space", wait},
 		"cannot store":   {"vv", "n2", func(c *fakeCluster) { c.hellos["n2"].CannotStore = "hangs" }, "", "hangs", wait},
+		"stopping":       {"vv", "", func(c *fakeCluster) { c.hellos["n2"].CannotStore = discovery.Stopping }, "", "is stopping", 0},
 		"offers fail":    {"vv", "n2", failing("Offer", io.EOF), thrice, "stays with n1: EOF", 0},
 		"other transfer": {"vv", "n2", failing("Offer", raft.ErrLeadershipTransferInProgress), thrice, rpc.CodeUnchanged, wait / 2},
 		"Raft is busy":   {"vv", "n2", failing("Offer", raft.ErrEnqueueTimeout), thrice, rpc.CodeUnchanged, wait / 2},

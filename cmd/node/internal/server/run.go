@@ -74,6 +74,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	timeout := n.options.StopTimeout
 	limit, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+	n.cluster.StopBy(time.Now().Add(timeout)) // Raft outlasts the listeners by seconds, but nothing may rely on it now
 	before := n.native.Stats()
 	state.end()
 	var dropped int

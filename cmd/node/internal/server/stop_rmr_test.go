@@ -63,8 +63,9 @@ func TestOnlyASingleNodeHasNoOtherNodes(t *testing.T) {
 	}
 }
 
-func TestMemberThatStopsKeepsItsRMRConnectionsOpenForTheirSenders(t *testing.T) {
-	needs.Time(t)
+// runMemberWithSender returns the second member of a cluster, and an RMR connection that it has accepted.
+func runMemberWithSender(t *testing.T) (*Node, net.Conn) {
+	t.Helper()
 	first := runSingleNode(t, map[string]string{"peer": ":0", "http": ":0"})
 	config := singleNodeConfig(t, map[string]string{"peer": ":0", "http": ":0", "rmr": ":0"})
 	config.ID = "second"
@@ -76,18 +77,40 @@ func TestMemberThatStopsKeepsItsRMRConnectionsOpenForTheirSenders(t *testing.T) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer sender.Close()
+	t.Cleanup(func() { sender.Close() })
 	floetest.Eventually(t, floetest.Patience, func() error {
 		if connections, _ := inboundTraffic(n.relay.Stats()); connections == 0 {
 			return errors.New("the connection is not accepted yet")
 		}
 		return nil
 	})
+	return n, sender
+}
+
+func TestMemberThatStopsKeepsItsRMRConnectionsOpenForTheirSenders(t *testing.T) {
+	needs.Time(t)
+	n, sender := runMemberWithSender(t)
 
 	begun := time.Now()
 	n.leftCluster()
 	_, _ = io.Copy(io.Discard, sender)
 	if open := time.Since(begun); open < senderSilence {
 		t.Errorf("the connection was closed after %s", open)
+	}
+}
+
+func TestMemberDoesNotCountTowardsAQuorumWhileItWaitsForRMRSenders(t *testing.T) {
+	needs.Time(t)
+	n, _ := runMemberWithSender(t)
+
+	n.leftCluster()
+	floetest.Eventually(t, floetest.Patience, func() error {
+		if !n.standing.stopping() {
+			return errors.New("the listeners are not stopping yet")
+		}
+		return nil
+	})
+	if err := n.cluster.CanStore(t.Context(), n.cluster.ID()); err == nil {
+		t.Error("the node reports that it can store changes")
 	}
 }
