@@ -136,6 +136,8 @@ func (s *iceStream) record(role, line string) {
 		s.received[number], s.newestReceived, s.lastArrival = true, max(s.newestReceived, number), time.Now()
 	case strings.HasPrefix(line, "ready "):
 		s.proxies[role] = strings.TrimPrefix(line, "ready ")
+	case strings.HasPrefix(line, "command terminated"): // kubectl's line follows the client's error
+		s.last[role] += "; " + line
 	default:
 		s.last[role] = line
 	}

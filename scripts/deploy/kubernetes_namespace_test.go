@@ -243,7 +243,11 @@ func (n *namespace) startIce() {
 	n.t.Helper()
 	_, err := n.floe("floe-0", "create", "A")
 	must(n.t, err)
-	n.ice = startIceStream(n.t, n.iceClients("A"))
+	clients := n.iceClients("A")
+	// The Service and the names of the pods work only some time after the pods are ready, and the clients try once.
+	n.awaitCommand(n.t, "exec", "tools", "--", "icepeer", "admin", "subscribers", "A",
+		"--manager", "IceStorm/TopicManager:"+clients.endpoints)
+	n.ice = startIceStream(n.t, clients)
 	wantText(n.t, "the publisher's proxy", n.ice.publisherProxy(), ".floe-peers."+n.name)
 }
 
