@@ -39,21 +39,6 @@ func (r *Receiver) ailment() ailment {
 	return a
 }
 
-// waitsForMemory reports whether a queue group has workers, and makes no progress within its ration. A worker that answers
-// only complete batches looks as if it failed then.
-func (r *Receiver) waitsForMemory() bool {
-	if !r.hub.budget.store.Crowded() {
-		return false
-	}
-	group := r.groupReport()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if group.Full || r.failures.failing() {
-		return false
-	}
-	return r.repeatsFillRation(group) || r.isHeldByRation() && group.condition(false) != healthy
-}
-
 func (h *Hub) ailments() (all []ailment) {
 	if h.failing.Load() == 0 && len(h.group.View().Policies) == 0 {
 		return nil
@@ -64,9 +49,6 @@ func (h *Hub) ailments() (all []ailment) {
 		}
 		if a := r.ailment(); a.condition != healthy {
 			all = append(all, a)
-		}
-		if r.waitsForMemory() { // the remedy differs, so it does not replace another ailment
-			all = append(all, ailment{Receiver: r, condition: rationed})
 		}
 	}
 	return all

@@ -180,7 +180,6 @@ const (
 	withheld            // its certificate has expired
 	repeating           // it fails on an event
 	stuck               // it has done so for heldUpAfter
-	rationed            // it is a queue group that makes no progress within its ration
 )
 
 // condition describes a durable subscriber for the status.

@@ -72,9 +72,6 @@ func (a ailment) describeGroup() string {
 		return who + " has workers that do not acknowledge its events; check that they call Ack, and InProgress during long work"
 	case absent:
 		return who + " has no worker on a reachable node; its events wait until one connects, or until you remove it with floe group remove"
-	case rationed:
-		return who + " gets no new events while it has 1 MiB of unacknowledged ones, because such events fill this node's queue memory; " +
-			"give the groups with slow workers a --prefetch, bring back absent workers, or raise --queue-memory"
 	}
 	what := "an event"
 	if a.blocked {
@@ -134,7 +131,11 @@ func (r *Receiver) TrySetAside(refused []Refusal) error {
 	}
 	var lines []byte
 	for i, refusal := range refused {
-		lines = append(lines, r.record(refusal.Event, arrivals[i])...)
+		ev, err := r.Load(refusal.Event)
+		if err != nil {
+			return fmt.Errorf("the event cannot be set aside (%w)", err)
+		}
+		lines = append(lines, r.record(ev, arrivals[i])...)
 	}
 	path, err := r.writeFailed(failed.Kind{}, lines)
 	if err != nil {

@@ -83,7 +83,7 @@ func (n *modelNode) Link(r *Receiver, _ *topics.Topic, l *topics.Link) Sender {
 }
 
 func (n *modelNode) open(r *Receiver, id topics.Identity) Sender {
-	s := &modelSender{model: n.model, node: n, account: n.model.accountNamed(id.Name), receiver: r}
+	s := &modelSender{model: n.model, node: n, account: n.model.accountNamed(id.Name), receiver: r, numbers: map[*Event]int{}}
 	n.senders.Store(s.account, s)
 	return s
 }
@@ -107,6 +107,7 @@ type modelSender struct {
 
 	ready, closed atomic.Bool
 	held          []*Event
+	numbers       map[*Event]int // of those, which may be placeholders
 }
 
 func (s *modelSender) Ready(*Burst) { s.ready.Store(true) }
@@ -125,6 +126,10 @@ func (s *modelSender) take(limit int) {
 	}
 
 	taken := s.receiver.Take(nil, limit, 1<<20)
+	for i, ev := range taken {
+		taken[i] = s.receiver.Unload(ev)
+		s.numbers[taken[i]] = modelNumber(ev)
+	}
 	s.log("takes", taken)
 	s.held = append(s.held, taken...)
 
@@ -148,7 +153,10 @@ func (s *modelSender) acknowledge(chosen func() bool) {
 
 	s.log("acknowledges", done)
 	for _, ev := range done {
-		s.model.noteReceived(s.account, modelNumber(ev))
+		if loaded, err := s.receiver.Load(ev); err == nil && modelNumber(loaded) != s.numbers[ev] { // the disk may fail
+			s.model.t.Errorf("event %d was read again as %d", s.numbers[ev], modelNumber(loaded))
+		}
+		s.model.noteReceived(s.account, s.numbers[ev])
 		s.receiver.DoneWith(ev)
 	}
 }
@@ -167,14 +175,18 @@ func (s *modelSender) returnFrom(i int) {
 
 // returnOrdinary precedes the end of the sender, which may lose ordinary events in flight.
 func (s *modelSender) returnOrdinary() {
-	if slices.ContainsFunc(s.held, func(ev *Event) bool { return !s.model.events[modelNumber(ev)].durable }) {
+	if slices.ContainsFunc(s.held, func(ev *Event) bool { return !s.model.events[s.numbers[ev]].durable }) {
 		s.returnFrom(0)
 	}
 }
 
 func (s *modelSender) log(verb string, events []*Event) {
-	if len(events) > 0 {
-		s.model.log("%s: %s %s %v", s.node, s.account, verb, modelNumbers(events))
+	var numbers []int
+	for _, ev := range events {
+		numbers = append(numbers, s.numbers[ev])
+	}
+	if len(numbers) > 0 {
+		s.model.log("%s: %s %s %v", s.node, s.account, verb, numbers)
 	}
 }
 

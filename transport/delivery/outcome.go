@@ -3,7 +3,6 @@ package delivery
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"strings"
 	"time"
 )
@@ -100,7 +99,7 @@ func (r *Receiver) Reject(f Failure, events ...*Event) {
 		return
 	}
 	f.Err = truncateError(withoutTraceback(f.Err))
-	a := r.failures.reject(f, crc32.ChecksumIEEE(events[0].Tail), len(events), r.situation())
+	a := r.failures.reject(f, events[0].core().Checksum(), len(events), r.situation())
 	if a.verb != dropEvents {
 		r.act(a)
 		return
@@ -173,7 +172,6 @@ func (r *Receiver) logRecovery() {
 func (r *Receiver) settle() {
 	r.act(r.failures.settle())
 	r.review()
-	r.endRationWait()
 }
 
 func (r *Receiver) review() {

@@ -179,17 +179,6 @@ func (q *Queue) take(maxEvents, maxBytes int) []backlog.Entry {
 	return taken
 }
 
-// bytesInFlight adds up the tails of the events in flight.
-func (q *Queue) bytesInFlight() (bytes int) {
-	if q.sent == nil {
-		return 0
-	}
-	for _, e := range q.sent.entries() {
-		bytes += len(e.Event.Tail)
-	}
-	return bytes
-}
-
 // recycleSent gives up the list of entries in flight if it is empty.
 func (q *Queue) recycleSent() {
 	if len(q.sent.entries()) == 0 {

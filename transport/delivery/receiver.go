@@ -53,8 +53,6 @@ type Receiver struct {
 	episode  uint64
 	address  string
 
-	rationTimer *time.Timer // see awaitRation; nil unless the sender waits for that
-
 	resuming *savedOwner // set from adopt until start
 	final    *savedOwner // set by Hub.Save
 }
@@ -106,7 +104,6 @@ func (r *Receiver) sending() bool {
 const inEpisode = ^uint64(0)
 
 // Take takes events for sending; see [Queue.Take]. It takes none while the receiver is backing off or being removed.
-// While memory is short, a durable subscriber or queue group takes none beyond 1 MiB in flight.
 func (r *Receiver) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -117,12 +114,7 @@ func (r *Receiver) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 		r.failures.expectReply(time.Now())
 	}
 	r.foundWorker() // a group's sender takes events only for a worker
-
-	left := r.rationLeft()
-	if left == 0 {
-		return dst
-	}
-	return r.queue.Take(dst, r.failures.room(maxEvents, r.queue.inFlight), min(maxBytes, left))
+	return r.queue.Take(dst, r.failures.room(maxEvents, r.queue.inFlight), maxBytes)
 }
 
 // Rest reports whether there is nothing to take. If so, the sender may go idle until the next [Sender.Ready].
@@ -132,9 +124,7 @@ func (r *Receiver) Rest() bool {
 	if !r.failures.active() {
 		return true
 	}
-	if r.rationLeft() == 0 {
-		r.awaitRation()
-	} else if r.sending() && !r.queue.cursor.Rest() {
+	if r.sending() && !r.queue.cursor.Rest() {
 		if r.batches {
 			r.setAlarm(true)
 		}
@@ -201,7 +191,7 @@ func (r *Receiver) unsent() (n int, sending bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n = int(r.queue.Counts().Queued)
-	onlyRepeats := group.Full || group.Waiting > 0 && group.Waiting >= n || r.repeatsFillRation(group)
+	onlyRepeats := group.Full || group.Waiting > 0 && group.Waiting >= n
 	return n, r.sending() && !onlyRepeats
 }
 

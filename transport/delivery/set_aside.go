@@ -36,7 +36,11 @@ func (r *Receiver) setAside(f Failure) {
 		return
 	}
 	kind := failed.Kind{Link: r.link, TooLarge: errors.Is(f.Err, ErrTooLarge)}
-	path, err := r.writeFailed(kind, r.record(ev, at))
+	var path string
+	loaded, err := r.Load(ev)
+	if err == nil {
+		path, err = r.writeFailed(kind, r.record(loaded, at))
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if still, _ := r.exhaustedEvent(); still != ev {

@@ -99,6 +99,14 @@ func (f *flight) nextRepeat() *repeat {
 	return p
 }
 
+// giveBack returns a result of nextRepeat to the backlog instead.
+func (f *flight) giveBack(p *repeat) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.repeats.abandon(p)
+	f.sender.receiver.Return([]*delivery.Event{p.event})
+}
+
 func (f *flight) dropIfExpired(ev *delivery.Event) bool {
 	r := f.sender.receiver
 	return r.MaxAge() > 0 && len(r.DropExpired([]*delivery.Event{ev})) == 0

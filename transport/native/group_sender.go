@@ -24,6 +24,7 @@ type groupSender struct {
 	group    string
 	flight   flight
 	due      atomic.Bool // a burst is going to call Flush
+	unloaded atomic.Bool // an event has left memory after its attempt began
 
 	// Used only by the goroutine that has set running.
 	router    router
@@ -63,12 +64,27 @@ func (s *groupSender) Ready(b *delivery.Burst) {
 		return
 	}
 	if !b.Later(s) {
-		go s.Flush()
+		go s.flush(true)
 	}
 }
 
-// Flush implements [delivery.Flusher]. It sends what the window allows, unless another goroutine is doing so.
+// Flush implements [delivery.Flusher]. Its caller has a connection to serve, so it does not wait for the disk.
 func (s *groupSender) Flush() {
+	if s.needsDisk() {
+		go s.flush(true)
+		return
+	}
+	s.flush(false)
+}
+
+// needsDisk reports whether sending may have to read a repeat, or to wait until the spool has freed memory.
+func (s *groupSender) needsDisk() bool {
+	used, limit := s.native.budget.Memory()
+	return used > limit/8*7 || s.unloaded.Load() && s.flight.hasWaitingRepeats()
+}
+
+// flush sends what the window allows, unless another goroutine is doing so.
+func (s *groupSender) flush(mayWait bool) {
 	s.due.Store(false)
 	s.mu.Lock()
 	s.again = s.running
@@ -78,6 +94,7 @@ func (s *groupSender) Flush() {
 	if !start {
 		return
 	}
+	s.router.wait = mayWait
 	s.send()
 	s.mu.Lock()
 	again := s.again
@@ -143,7 +160,13 @@ func (s *groupSender) sendRepeats() {
 		if p == nil {
 			return
 		}
-		s.deliver(p.event, p)
+		ev, err := s.receiver.Load(p.event)
+		if err != nil {
+			s.flight.giveBack(p)
+			s.Ready(nil)
+			return
+		}
+		s.deliver(ev, p)
 	}
 }
 
@@ -168,17 +191,20 @@ func (s *groupSender) deliver(ev *delivery.Event, p *repeat) {
 	n, r := s.native, &s.router
 	now := n.budget.Now()
 	at := s.nodes.best(p != nil, now)
-	a := &attempt{token: s.tokens.next(), flight: &s.flight, via: at.via, load: at.load, event: ev, size: len(ev.Tail), repeat: p}
-	a.place = &at.load.newEvents
-	if p != nil {
+	a := &attempt{token: s.tokens.next(), flight: &s.flight, via: at.via, load: at.load, size: len(ev.Tail), repeat: p}
+	if p == nil {
+		a.place = &at.load.newEvents
+		a.event = s.unload(ev)
+	} else {
 		a.place = &at.load.repeats
+		a.event = p.event
 		a.token.markRepeat()
 	}
 	s.reply = appendAnswerSubject(s.reply[:0], a.token, n.origin)
 	m := s.converter.message(ev)
 	m.Reply = s.reply
 	bundle := r.bundle([]Msg{m}) // once the attempt is known, it can end and give up the event
-	defer r.release(bundle)
+	defer s.release(bundle)
 	if !s.flight.begin(a, now) {
 		return
 	}
@@ -190,6 +216,24 @@ func (s *groupSender) deliver(ev *delivery.Event, p *repeat) {
 	if at.via.closed.Load() { // possibly before the attempt was known
 		s.flight.cutOff(a)
 	}
+}
+
+// unload returns the event by which the flight refers to ev, which stays readable.
+func (s *groupSender) unload(ev *delivery.Event) *delivery.Event {
+	held := s.receiver.Unload(ev)
+	if held != ev {
+		s.unloaded.Store(true)
+	}
+	return held
+}
+
+// release ends the use of a bundle. Unlike a publisher that must not wait, it never makes room by dropping the events of
+// others: it began below the limit, and adds at most a window.
+func (s *groupSender) release(bundle *delivery.Event) {
+	if s.router.wait {
+		s.native.budget.Pace(bundle, s.router.burst)
+	}
+	bundle.Release()
 }
 
 // Recall returns the events in flight and the repeats to the backlog, so that a slow worker does not delay a hand-over.

@@ -36,6 +36,7 @@ type groupNode struct {
 	*Native
 	hub    *delivery.Hub
 	queues *delivery.Budget // of the hub
+	spool  string
 	stalls stalls
 	sender atomic.Pointer[groupSender] // the latest
 }
@@ -59,8 +60,8 @@ func startGroupClusterWithMemory(t *testing.T, nodes int, retry time.Duration, m
 	g.do(t, fsm.AddGroup{Topic: "orders", Name: "billing"})
 	c := &groupCluster{net: newNet(t, g), received: map[string]int{}, acked: map[string]bool{}, setAside: map[string]bool{}, ackedAt: map[string]time.Time{}}
 	for i := range nodes {
-		n := new(groupNode)
-		budget := delivery.NewBudget(delivery.BudgetConfig{Memory: memory, SpoolDir: t.TempDir(), SpoolBytes: 1 << 30, Sync: time.Second})
+		n := &groupNode{spool: t.TempDir()}
+		budget := delivery.NewBudget(delivery.BudgetConfig{Memory: memory, SpoolDir: n.spool, SpoolBytes: 1 << 30, Sync: time.Second})
 		if err := budget.Open(); err != nil {
 			t.Fatal(err)
 		}

@@ -21,19 +21,25 @@ type repeating struct {
 	*fixture
 	t       *testing.T
 	server  *server
+	budget  *delivery.Budget
 	spool   string
 	ordered bool
 }
 
 func eachRepeating(t *testing.T, test func(*repeating)) {
+	eachRepeatingWithMemory(t, delivery.DefaultMemory, test)
+}
+
+func eachRepeatingWithMemory(t *testing.T, memory int64, test func(*repeating)) {
 	for qos, mode := range map[topics.Setting]proto.ProxyMode{
 		{Key: "reliability", Value: "ordered"}: proto.Twoway, {Key: "connectionCached", Value: "0"}: proto.Twoway,
 		retry("0"): proto.Twoway, retry("1"): proto.Oneway, retry("2"): proto.BatchOneway,
 	} {
 		memnet.Test(t, func(t *testing.T) {
 			r := &repeating{t: t, server: newServer(t), spool: t.TempDir(), ordered: qos.Value == "ordered"}
-			budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: r.spool, SpoolBytes: 1 << 20})
+			budget := delivery.NewBudget(delivery.BudgetConfig{Memory: memory, SpoolDir: r.spool, SpoolBytes: 1 << 20})
 			t.Cleanup(budget.Close)
+			r.budget = budget
 			r.fixture = newFixture(t, Config{SendTimeout: 2 * time.Second, Timeouts: Timeouts{Silence: Never}}, delivery.Config{
 				Budget: budget, Interval: 4 * time.Second, FirstDelay: 500 * time.Millisecond,
 				Record: func(_ string, _ time.Time, e proto.Event) []byte { return fmt.Appendf(nil, "%s\n", e.Operation) }})

@@ -36,7 +36,9 @@ func countOneway(entries []entry) (n int) {
 func (s *subscriber) markWritten(entries []entry) {
 	for _, e := range entries {
 		if i := s.find(e.id); i >= 0 {
-			s.outstanding[i].written = true
+			u := &s.outstanding[i]
+			u.written = true
+			u.event = s.receiver.Unload(u.event)
 		}
 	}
 }

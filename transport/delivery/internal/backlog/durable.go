@@ -48,15 +48,15 @@ func (c *Cursor) MakeDurable() {
 	l.store.securer.wake()
 }
 
-// EndDurable undoes MakeDurable, unless the cursor may still have an event that arrived up to the given time. It reports
-// whether the cursor is now an ordinary one.
+// EndDurable undoes MakeDurable, unless the cursor may still have an event that arrived up to the given time, or has lent one
+// that is only on disk. It reports whether the cursor is now an ordinary one.
 func (c *Cursor) EndDurable(until int64) bool {
 	l := c.lock()
 	defer l.mu.Unlock()
 	if !c.durable {
 		return true
 	}
-	lent := slices.ContainsFunc(c.loans, func(o loan) bool { return o.At <= until })
+	lent := slices.ContainsFunc(c.loans, func(o loan) bool { return o.At <= until || o.Event.IsPlaceholder() })
 	inLog := l.durables > 0 && min(c.live.main.oldest(), c.live.own.oldest()) <= until
 	if lent || len(c.parts) > 0 || inLog {
 		return false
@@ -139,8 +139,12 @@ func (c *Cursor) Confirm(entries []Entry) {
 	c.noteProgress()
 }
 
+func (c *Cursor) indexOfLoan(ev *Event) int {
+	return IndexFromEnds(c.loans, func(o *loan) bool { return o.Event == ev })
+}
+
 func (c *Cursor) endLoan(e Entry) (ended loan, found bool) {
-	i := IndexFromEnds(c.loans, func(o *loan) bool { return o.Event == e.Event })
+	i := c.indexOfLoan(e.Event)
 	if i < 0 {
 		return ended, false
 	}

@@ -35,8 +35,9 @@ const (
 const (
 	congested = 1 << iota // the event joined a backlog while memory was full
 	foreign
-	noted   // Tail ends with a note and its length
-	outruns // see outrun.go
+	noted       // Tail ends with a note and its length
+	outruns     // see outrun.go
+	placeholder // see unload.go
 )
 
 // The tag of a record in a surviving log has the flags foreign, reusableTag and notedTag, and in a cursor's own log also the

@@ -20,11 +20,6 @@ func (s *Store) over(sixteenths int64) bool { return s.used.Load() > s.mark(sixt
 // Memory returns the bytes that are held in memory.
 func (s *Store) Memory() int64 { return s.used.Load() }
 
-// Crowded reports whether events that cannot move to the spool fill more than three quarters of the memory. That is first
-// noticed at highMark, and then checked at least once a second. A backlog alone does not crowd the memory, nor does a
-// fast publisher.
-func (s *Store) Crowded() bool { return s.excess.Load() > 0 }
-
 func (s *Store) charge(bytes int) {
 	if s != nil && s.used.Add(int64(bytes)) > s.alarm.Load() {
 		s.keeper.wake()

@@ -77,15 +77,8 @@ func (s *Store) requestRead(c *Cursor) {
 	s.reader.wake()
 }
 
-// readStep serves the requested reads. Near the limit it keeps [Store.Crowded] up to date, because the keeper may be waiting
-// for a write, and reads from the page cache are fast. A survey visits all logs, so it does not precede each small read.
 func (s *Store) readStep() time.Duration {
-	surveyAbove := s.mark(highMark)
 	for _, c := range s.toRead.take() {
-		if used := s.used.Load(); used > surveyAbove {
-			s.survey()
-			surveyAbove = used + s.config.Memory/32
-		}
 		if !s.reader.isStopped() {
 			s.readFor(c)
 		}

@@ -62,6 +62,7 @@ type Store struct {
 	keeper, syncer, committer, reader, deleter worker
 	writes, syncs, commits, reads, deletes     *lane
 	writing, syncing, committing, reading      turn
+	loading                                    turn // comes before reading, so that the reader waits for at most one Load
 
 	watched, dirty    list[*Log]
 	swollen, unsynced list[*tape]
@@ -99,6 +100,7 @@ func New(c Config) *Store {
 		*l = newLane(c.Stall)
 	}
 	s.writing, s.syncing, s.committing, s.reading = make(turn, 1), make(turn, 1), make(turn, 1), make(turn, 1)
+	s.loading = make(turn, 1)
 	s.alarm.Store(s.mark(highMark))
 	return s
 }
