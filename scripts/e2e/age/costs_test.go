@@ -8,7 +8,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// quietTopics is so many that none gets a second event before minRounds.
+// quietTopics is so many that none has a second turn before minRounds.
 const quietTopics = minRounds / 10
 
 // recomputeCosts gives each link of a ring a new cost, and then publishes on the ring's next topic.
@@ -23,5 +23,12 @@ func (s *site) recomputeCosts() {
 	s.do("recompute costs", func(ctx context.Context) error {
 		return errorOf(s.admin().Apply(ctx, api.Apply{Script: script.String()}))
 	})
+	if turn == 0 { // a topic's first event at a node creates its counters, which must happen during the warm-up
+		for _, admin := range s.admins {
+			for i := range quietTopics {
+				s.confirm(admin, name(i), s, name(i+1))
+			}
+		}
+	}
 	s.confirm(s.admin(), name(turn), s, name(turn+1))
 }
