@@ -71,6 +71,10 @@ type Budget struct {
 	failed *failed.Dir
 	saved  atomic.Pointer[[]*savedBacklog] // not resumed yet; replaced under the hub's lock
 
+	// recording is a semaphore with one slot, for the queue group that sets events aside. The budget does not count their
+	// lines, so the other groups must not prepare theirs meanwhile.
+	recording chan struct{}
+
 	stopKeeping func() // see keepLosses; may be nil
 }
 
@@ -95,7 +99,7 @@ func newBudget(c BudgetConfig, dir spool.FS) *Budget {
 	if c.DataDir != "" {
 		dir = c.twinned(dir)
 	}
-	b := &Budget{config: c, health: health{log: c.Log}, failed: failed.In(c.SpoolDir)}
+	b := &Budget{config: c, health: health{log: c.Log}, failed: failed.In(c.SpoolDir), recording: make(chan struct{}, 1)}
 	b.store = backlog.New(backlog.Config{
 		FS: dir, Memory: c.Memory, SpoolBytes: c.SpoolBytes, Sync: c.Sync, Stall: c.Stall, Beside: b.failed.Measure,
 		Failed: b.health.failed, Full: b.health.full, Corrupt: func() { b.health.errors.Add(1) },

@@ -129,15 +129,7 @@ func (r *Receiver) TrySetAside(refused []Refusal) error {
 	if len(refused) == 0 {
 		return nil
 	}
-	var lines []byte
-	for i, refusal := range refused {
-		ev, err := r.Load(refusal.Event)
-		if err != nil {
-			return fmt.Errorf("the event cannot be set aside (%w)", err)
-		}
-		lines = append(lines, r.record(ev, arrivals[i])...)
-	}
-	path, err := r.writeFailed(failed.Kind{}, lines)
+	path, err := r.writeRefused(refused, arrivals)
 	if err != nil {
 		return fmt.Errorf("the event cannot be set aside (%w)", err)
 	}
@@ -156,6 +148,22 @@ func (r *Receiver) TrySetAside(refused []Refusal) error {
 	r.reached()
 	r.settle()
 	return nil
+}
+
+// writeRefused appends events in flight to the receiver's file of failed events.
+func (r *Receiver) writeRefused(refused []Refusal, arrivals []time.Time) (path string, err error) {
+	r.hub.budget.recording <- struct{}{}
+	defer func() { <-r.hub.budget.recording }()
+
+	var lines []byte
+	for i, refusal := range refused {
+		ev, err := r.Load(refusal.Event)
+		if err != nil {
+			return "", err
+		}
+		lines = append(lines, r.record(ev, arrivals[i])...)
+	}
+	return r.writeFailed(failed.Kind{}, lines)
 }
 
 // keepInFlight returns those of the events that are in flight, and their arrival times. They stay valid if the receiver closes.

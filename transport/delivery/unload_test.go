@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/delivery/internal/spool/crashfs"
+	"floe/transport/ice/proto"
 )
 
 const (
@@ -378,6 +380,52 @@ func TestUnloadedEventIsNotSetAsideWhileItCannotBeRead(t *testing.T) {
 
 		run.disk.On(crashfs.Read, nil)
 		s.wantLoaded(t, operations)
+	})
+}
+
+func TestOnlyOneGroupAtATimeReadsEventsToSetThemAside(t *testing.T) {
+	withWindowRun(t, func(t *testing.T, run *windowRun) {
+		run.crowd()
+		var senders []*holdingSender
+		for _, topic := range []string{"a", "b", "c"} {
+			s := run.backlog(topic, queueGroup, 1, jobBytes)
+			s.setWindow(1)
+			senders = append(senders, s)
+		}
+		var recorded atomic.Int32
+		slow := make(chan struct{})
+		run.Hub.config.Record = func(string, time.Time, proto.Event) []byte {
+			recorded.Add(1)
+			<-slow
+			return nil
+		}
+
+		var all sync.WaitGroup
+		for _, s := range senders {
+			refused := []Refusal{{s.first(), errors.New("no")}}
+			all.Go(func() { _ = s.r.TrySetAside(refused) }) // it fails without a line
+		}
+		virtual.Wait()
+		if got := recorded.Load(); got != 1 {
+			t.Errorf("%d events are recorded at once", got)
+		}
+
+		close(slow)
+		all.Wait()
+		if got := recorded.Load(); got != 3 {
+			t.Errorf("%d of 3 events were recorded", got)
+		}
+	})
+}
+
+func TestEventInMemoryIsLoadedWithoutTheDisk(t *testing.T) {
+	withWindowRun(t, func(t *testing.T, run *windowRun) {
+		s := run.backlog("a", queueGroup, 1, jobBytes)
+		s.setWindow(1)
+		run.disk.On(crashfs.Read, func(string) error { return syscall.EIO })
+		if ev, err := s.r.Load(s.first()); err != nil || ev != s.first() {
+			t.Errorf("got another event, or the error %v", err)
+		}
 	})
 }
 

@@ -20,23 +20,28 @@ var largeJob = strings.Repeat("x", 200_000)
 
 const shortMemory = 4 << 20
 
-// withShortMemory runs a test with its worker at either node. Another receiver's event in flight fills half of n0's memory.
+// withShortMemory runs a test with its worker at either node. Half of n0's memory is in use.
 func withShortMemory(t *testing.T, test func(t *testing.T, c *groupCluster, at int)) {
 	for at, name := range []string{"same node", "other node"} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				c := startGroupClusterWithMemory(t, 2, 0, shortMemory)
-				budget := c.nodes[0].queues
-				var mu sync.Mutex
-				q := budget.NewQueue(delivery.Limits{}, delivery.Owner{Lock: &mu, Changed: func() {}})
-				mu.Lock()
-				q.Offer(&delivery.Event{Tail: make([]byte, shortMemory/2)}, budget.Now())
-				q.Take(nil, 1, 0)
-				mu.Unlock()
+				c.fillMemory(shortMemory / 2)
 				test(t, c, at)
 			})
 		})
 	}
+}
+
+// fillMemory gives another receiver at n0 an event in flight.
+func (c *groupCluster) fillMemory(bytes int) {
+	budget := c.nodes[0].queues
+	var mu sync.Mutex
+	q := budget.NewQueue(delivery.Limits{}, delivery.Owner{Lock: &mu, Changed: func() {}})
+	mu.Lock()
+	defer mu.Unlock()
+	q.Offer(&delivery.Event{Tail: make([]byte, bytes)}, budget.Now())
+	q.Take(nil, 1, 0)
 }
 
 func (c *groupCluster) wantNoJobInMemory() {
@@ -127,7 +132,7 @@ func TestRepeatThatIsCorruptOnDiskIsReportedAndTheOthersGoOn(t *testing.T) {
 }
 
 // The connection of this worker takes nothing for a while, so its events fill the memory a second time.
-func TestGroupDropsNoEventToMakeRoomForItsOwn(t *testing.T) {
+func TestEventsForAStalledWorkerWaitInTheSpool(t *testing.T) {
 	withShortMemory(t, func(t *testing.T, c *groupCluster, at int) {
 		const events = 40
 		c.publish(0, largeJob, events)
@@ -141,5 +146,44 @@ func TestGroupDropsNoEventToMakeRoomForItsOwn(t *testing.T) {
 				t.Fatalf("event %d is missing", i)
 			}
 		}
+	})
+}
+
+func TestSenderLeavesTheGoroutineOfAConnectionOnlyIfItMayNeedTheDisk(t *testing.T) {
+	withShortMemory(t, func(t *testing.T, c *groupCluster, at int) {
+		want := func(when string, want bool) {
+			t.Helper()
+			virtual.Wait()
+			if got := c.nodes[0].sender.Load().needsDisk(); got != want {
+				t.Errorf("%s: got %t, want %t", when, got, want)
+			}
+		}
+		c.work(at, "orders", answers("-NAK 1m"))
+		c.publish(0, "small", 1)
+		want("a repeat in memory", false)
+		c.publish(0, largeJob, 1)
+		want("a repeat on disk", true)
+
+		c.nodes[0].sender.Load().flight.forgetAll()
+		want("no repeat", false)
+		c.fillMemory(shortMemory / 8 * 3)
+		want("memory is nearly full", true)
+	})
+}
+
+func TestGroupDropsNoMessageOfAnotherClientToMakeRoom(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := startGroupClusterWithMemory(t, 1, 0, shortMemory)
+		c.publish(0, strings.Repeat("x", shortMemory), 1)
+		time.Sleep(time.Minute)
+		n := c.nodes[0].Native
+		plain := connect(t, n, "plain")
+		messages := numbers(10, largeJob+"%d")
+		connect(t, n).send("plain", messages...)
+
+		c.work(0, "orders", acksAfter(0))
+		time.Sleep(time.Minute)
+		c.want(1, 0, 0)
+		plain.receive(len(messages))
 	})
 }
