@@ -12,7 +12,7 @@ import (
 var everyOption = []string{"-f", chart + "/values-ric.yaml", "--set", "ric.config=x,routes=x,antiAffinity=required,storage.className=fast," +
 	"secrets.tls=a,secrets.gossip=b,secrets.joinTokens=c,serviceMonitor.enabled=true,serviceMonitor.labels.team=ran," +
 	"secrets.clustersCa=d,federation.serviceType=NodePort,federation.annotations.a=b,serviceMonitor.tokenSecret=e," +
-	"podAnnotations.a=b,extraArgs[0]=--timing=wan,extraEnv[0].name=A,extraEnv[0].value=b"}
+	"allowFrom[0]=10.1.0.0/16,podAnnotations.a=b,extraArgs[0]=--timing=wan,extraEnv[0].name=A,extraEnv[0].value=b"}
 
 func TestChartLints(t *testing.T) {
 	t.Parallel()

@@ -17,7 +17,7 @@ func testRestore(_ *testing.T, n *namespace) {
 	n.step("volumes", func(t *testing.T, n *namespace) {
 		n.page("Uninstall").run("helm uninstall", "kubectl wait")
 		n.page("Delete the data").run("delete pvc")
-		n.install("--set secrets.tls=floe-tls,secrets.gossip=floe-gossip,replicas=2")
+		n.install("--set secrets.tls=floe-tls,secrets.gossip=floe-gossip,replicas=2 --set 'allowFrom={" + anyAddress + "}'")
 		// The spent tokens stay in the Secret, and floe-3 leaves a volume behind.
 		n.giveJoinTokens("floe-2", "floe-3")
 		n.upgrade("--set replicas=4")

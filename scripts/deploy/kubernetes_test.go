@@ -60,9 +60,21 @@ func (n *namespace) install(flags ...string) {
 	wantText(n.t, "floe status", status, "leader     floe-")
 }
 
+// anyAddress covers the pod network of any cluster that the tests run on.
+const anyAddress = "0.0.0.0/0"
+
+// installWithTLS installs a release whose Ice and RMR ports are closed, and then opens them to the pods.
 func (n *namespace) installWithTLS() {
 	n.t.Helper()
 	n.page("TLS").run("cert ca", "cert node", "mv ", "floe-tls", "floe-gossip", "helm install")
+	if ports := n.get("service/floe", "{.spec.ports[*].name}"); ports != "api" {
+		n.t.Errorf("ports of the Service = %q, want only api", ports)
+	}
+
+	page := n.page("Ice and RMR with TLS")
+	page.exports += "export CLIENTS=" + anyAddress + "\n"
+	page.run("helm upgrade")
+	n.must("rollout", "status", "statefulset/floe", "--timeout=5m")
 }
 
 // wantUpgradeRefused runs an upgrade, which the chart's check must refuse because of the pod down.

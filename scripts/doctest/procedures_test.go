@@ -175,7 +175,8 @@ var drilledElsewhere = map[string]sectionList{
 		"kubernetes.md": {
 			"install", "replace-rtmgr-in-a-ric", "go-back-to-rtmgr", "upgrade", "updates-and-evictions", "scale",
 			"back-up", "restore", "replace-a-lost-volume", "recover-from-a-lost-majority", "grow-the-volumes", "uninstall",
-			"delete-the-data", "tls", "join-tokens", "release-a-dead-machine", "without-hooks", "restore-into-the-volumes",
+			"delete-the-data", "tls", "ice-and-rmr-with-tls", "join-tokens", "release-a-dead-machine", "without-hooks",
+			"restore-into-the-volumes",
 		},
 	},
 }

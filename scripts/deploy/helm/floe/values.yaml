@@ -13,8 +13,9 @@ clusterDomain: cluster.local
 # Listen on IPv6 as well as IPv4. Required if the first address of a pod is an IPv6 address.
 ipv6: false
 
-# Who may use the Ice, NATS, RMR, REST and metrics ports. It must cover the pod network.
-allowFrom: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 100.64.0.0/10, "fc00::/7"]
+# Who may use the plaintext Ice, NATS, RMR, REST and metrics ports. The upgrade's check and Prometheus need the last.
+# If empty: all private ranges. With secrets.tls, those get only the metrics port, and Ice and RMR are closed.
+allowFrom: []
 
 # A pod that lost its volume or was removed joins again when it starts.
 rejoin: true
@@ -46,10 +47,10 @@ federation:
   sourceRanges: []
   annotations: {}
 
-# An RMR route table (--set-file routes=FILE). Pods reload it without a restart.
+# An RMR route table (--set-file routes=FILE). Pods reload it without a restart. With secrets.tls, it requires allowFrom.
 routes: ""
 
-# Stand in for rtmgr: see values-ric.yaml.
+# Stand in for rtmgr: see values-ric.yaml. With secrets.tls, it requires allowFrom.
 ric:
   enabled: false
   # The Services are service-NAME-http and service-NAME-rmr.

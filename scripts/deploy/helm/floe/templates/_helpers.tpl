@@ -24,6 +24,33 @@ labels:
   {{- include "floe.labels" (first .) | nindent 2 }}
 {{- end }}
 
+{{- define "floe.privateRanges" -}}
+10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7
+{{- end }}
+
+{{/* Not empty if the Ice and RMR ports are open. They take no credentials, so with TLS the operator must name their clients. */}}
+{{- define "floe.servesIceAndRMR" -}}
+{{- if or .Values.allowFrom (not .Values.secrets.tls) }}true{{ end }}
+{{- end }}
+
+{{/*
+Fails if a release with TLS would serve Ice and RMR to clients that the operator has not named, or needs RMR and names
+none. helm upgrade --reuse-values keeps the default of an earlier chart: the private ranges, at first without IPv6.
+*/}}
+{{- define "floe.checkAllowFrom" -}}
+{{- if .Values.secrets.tls }}
+{{- $private := include "floe.privateRanges" . }}
+{{- $earlierDefaults := list $private (trimSuffix ",fc00::/7" $private) }}
+{{- $nameClients := "name the ranges of those clients, of Prometheus and of this chart's Jobs with --set 'allowFrom={CIDR,...}'" }}
+{{- if has (join "," .Values.allowFrom) $earlierDefaults }}
+{{- fail (printf "allowFrom lists all private ranges, so despite secrets.tls every pod could use Ice and RMR without credentials. Either close those ports with --set-json 'allowFrom=[]', or %s" $nameClients) }}
+{{- end }}
+{{- if and (not .Values.allowFrom) (or .Values.routes .Values.ric.enabled) }}
+{{- fail (printf "with secrets.tls, each of routes and ric.enabled requires allowFrom, because RMR clients have no credentials: %s" $nameClients) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "floe.otherPods" -}}
 topologyKey: kubernetes.io/hostname
 labelSelector:

@@ -24,10 +24,12 @@ spec:
     {{- include "floe.labels" . | nindent 4 }}
   ports:
     - {name: api, port: 7480, targetPort: api}
+    {{- if include "floe.servesIceAndRMR" . }}
     - {name: ice, port: 10000, targetPort: ice}
     - {name: rmrdata, port: 4560, targetPort: rmrdata}
     - {name: rmrroute, port: 4561, targetPort: rmrroute}
     - {name: rmrtopics, port: 4563, targetPort: rmrtopics}
+    {{- end }}
     {{- if .Values.nats }}
     - {name: nats, port: 4222, targetPort: nats}
     {{- end }}

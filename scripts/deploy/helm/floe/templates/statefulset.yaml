@@ -10,6 +10,8 @@
 {{- if and $secrets.clustersCa (not $secrets.tls) }}
 {{- fail "secrets.clustersCa requires secrets.tls" }}
 {{- end }}
+{{- include "floe.checkAllowFrom" . }}
+{{- $iceAndRMR := include "floe.servesIceAndRMR" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -76,7 +78,15 @@ spec:
             # Peers and route tables follow the IP without waiting for DNS caches. Ice proxies get the stable name.
             - --advertise=$(POD_IP)
             - --ice-published=$(POD_NAME).{{ include "floe.domain" . }}
-            - --allow-from={{ join "," .Values.allowFrom }}
+            {{- if $iceAndRMR }}
+            - --allow-from={{ join "," .Values.allowFrom | default (include "floe.privateRanges" .) }}
+            {{- else }}
+            - --allow-from=metrics={{ include "floe.privateRanges" . }}
+            - --ice=off
+            - --rmr=off
+            - --rtg=off
+            - --rmr-topics=off
+            {{- end }}
             - --auto-remove={{ .Values.autoRemove }}
             - --metrics=:7481
             {{- if .Values.nats }}
@@ -132,10 +142,12 @@ spec:
             - {name: gossip, containerPort: 7400, protocol: UDP}
             - {name: api, containerPort: 7480}
             - {name: metrics, containerPort: 7481}
+            {{- if $iceAndRMR }}
             - {name: ice, containerPort: 10000}
             - {name: rmrdata, containerPort: 4560}
             - {name: rmrroute, containerPort: 4561}
             - {name: rmrtopics, containerPort: 4563}
+            {{- end }}
             {{- if .Values.nats }}
             - {name: nats, containerPort: 4222}
             {{- end }}

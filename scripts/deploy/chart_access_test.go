@@ -1,0 +1,73 @@
+package deploy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+const (
+	withTLS       = "secrets.tls=a,secrets.gossip=b"
+	privateIPv4   = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10"
+	privateRanges = privateIPv4 + ",fc00::/7"
+)
+
+func TestChartWithTLSServesIceAndRMROnlyToNamedRanges(t *testing.T) {
+	t.Parallel()
+	allPorts := []string{"api", "ice", "rmrdata", "rmrroute", "rmrtopics"}
+	closed := []string{"--allow-from=metrics=" + privateRanges, "--ice=off", "--rmr=off", "--rtg=off", "--rmr-topics=off"}
+
+	for _, test := range []struct {
+		values      string
+		args, ports []string
+	}{
+		{values: "replicas=3", args: []string{"--allow-from=" + privateRanges}, ports: allPorts},
+		{values: "allowFrom={" + privateRanges + "}", args: []string{"--allow-from=" + privateRanges}, ports: allPorts},
+		{values: withTLS, args: closed, ports: []string{"api"}},
+		{values: withTLS + ",allowFrom=null,nats=true", args: closed, ports: []string{"api", "nats"}},
+		{values: withTLS + ",routes=x,allowFrom={10.0.0.0/8}", args: []string{"--allow-from=10.0.0.0/8"}, ports: allPorts},
+	} {
+		objects := render(t, "--set", test.values)
+
+		args := slices.DeleteFunc(objects["StatefulSet/floe"].Spec.Template.Spec.Containers[0].Args, func(arg string) bool {
+			return !strings.HasPrefix(arg, "--allow-from=") && !strings.HasSuffix(arg, "=off")
+		})
+		if diff := cmp.Diff(test.args, args); diff != "" {
+			t.Errorf("%s: args (-want +got):\n%s", test.values, diff)
+		}
+
+		var ports []string
+		for _, p := range objects["Service/floe"].Spec.Ports {
+			ports = append(ports, p.Name)
+		}
+		if diff := cmp.Diff(test.ports, ports); diff != "" {
+			t.Errorf("%s: ports of the Service (-want +got):\n%s", test.values, diff)
+		}
+
+		notes, err := helm(t, "install", "floe", chart, "--dry-run=client", "--set", test.values)
+		must(t, err)
+		if got, want := strings.Contains(notes, "Ice clients:"), slices.Contains(test.ports, "ice"); got != want {
+			t.Errorf("%s: the notes give an address for Ice = %t, want %t", test.values, got, want)
+		}
+	}
+}
+
+func TestChartWithTLSRefusesEarlierDefaultsAndRMRWithoutNamedRanges(t *testing.T) {
+	t.Parallel()
+	const closePorts, nameClients = "--set-json 'allowFrom=[]'", "--set 'allowFrom={CIDR,...}'"
+
+	for values, waysOn := range map[string][]string{
+		"allowFrom={" + privateRanges + "}": {closePorts, nameClients},
+		"allowFrom={" + privateIPv4 + "}":   {closePorts, nameClients},
+		"routes=x":                          {nameClients},
+		"ric.enabled=true":                  {nameClients},
+	} {
+		_, err := helm(t, "template", "floe", chart, "--set", withTLS+","+values)
+		for _, want := range waysOn {
+			wantText(t, "the error for "+values, fmt.Sprint(err), want)
+		}
+	}
+}
