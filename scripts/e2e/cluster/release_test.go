@@ -75,7 +75,7 @@ var omittedSpools = map[string][]string{
 }
 
 // onlyNewFixtures lists the releases that change no stored format, and so record only the fixtures that they introduce.
-var onlyNewFixtures = []string{"v0.12.0", "v0.13.0"}
+var onlyNewFixtures = []string{"v0.12.0", "v0.13.0", "v0.14.0"}
 
 func (r release) omits(suffix string) bool {
 	if slices.Contains(onlyNewFixtures, r.name) {
