@@ -172,7 +172,8 @@ func (g *growthNode) subscribe(prefix string, n int, topic func(int) string) {
 var subscribeAndUnsubscribe = inOrder(func(g *growthNode) { g.subscribe("new", 1, onHub) },
 	calling("DELETE /v1/subscribers?topic=hub&identity=new0", nil))
 
-var grantAndRevoke = inOrder(calling("POST /v1/access", api.Grant{Who: "cert:new"}), calling("DELETE /v1/access?who=cert:new", nil))
+var grantAndRevoke = inOrder(calling("POST /v1/access", api.Grant{Who: "cert:new"}),
+	calling("DELETE /v1/access?who=cert:new&allow_widening=true", nil))
 
 func subscriberShape() *growthShape {
 	subscribe := func(g *growthNode) { g.subscribe("s", g.size, onHub) }

@@ -414,7 +414,7 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	do("DELETE", "/v1/policies/plan?pattern=A")
 	do("DELETE", "/v1/policies?pattern=A")
 	do("GET", "/v1/access/check?who=10.0.5.1&action=publish&topic=A")
-	do("DELETE", "/v1/access?who=10.0.5.0/24")
+	do("DELETE", "/v1/access?who=10.0.5.0/24&allow_widening=true")
 	do("DELETE", "/v1/tokens/plan?name=j")
 	do("DELETE", "/v1/tokens?name=j")
 	do("GET", "/v1/backup?stale=1")

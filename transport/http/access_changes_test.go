@@ -11,8 +11,10 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/testca"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/certs"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
@@ -90,4 +92,135 @@ func TestRevocationSparesTheCertificatesOfItsCallerAndOfNodes(t *testing.T) {
 			t.Errorf("%s: revoked = %t", id, got)
 		}
 	}
+}
+
+func TestRemovalThatWidensAccessNeedsItsParameter(t *testing.T) {
+	deny := fsm.SetAccessDefault{Deny: true}
+	sensors := tokenNamed("sensors", fsm.RolePublish)
+	expired := fsm.SetToken{Token: fsm.Token{Name: "old", Role: fsm.RoleRead, Hash: fsm.HashToken("old"), Ends: 1}}
+	joining := fsm.SetToken{Token: fsm.Token{Name: "j", Hash: fsm.HashToken("j"), Ends: 1}}
+	valid := topics.Credential{Ends: time.Now().Unix() + 3600}
+	seen := seenPrincipals{{Principal: "cert:app", Role: fsm.RoleRead, Credential: valid}, {Principal: "cert:boss", Role: fsm.RoleCluster, Credential: valid}}
+	for name, c := range map[string]struct {
+		state       []fsm.Op
+		path        string
+		tls, widens bool
+	}{
+		"last token":               {path: "tokens?name=root", widens: true},
+		"last but a join token":    {state: []fsm.Op{joining}, path: "tokens?name=root", widens: true},
+		"last token under TLS":     {path: "tokens?name=root", tls: true},
+		"one of two tokens":        {state: []fsm.Op{tokenNamed("second", fsm.RoleCluster)}, path: "tokens?name=root"},
+		"token with a grant":       {state: []fsm.Op{sensors, grantOn("token:sensors", "a")}, path: "tokens?name=sensors"},
+		"grant under allow":        {state: []fsm.Op{sensors, grantOn("token:sensors", "a")}, path: "access?who=token:sensors", widens: true},
+		"grant under deny":         {state: []fsm.Op{sensors, grantOn("token:sensors", "a"), deny}, path: "access?who=token:sensors"},
+		"expired token's grant":    {state: []fsm.Op{expired, grantOn("token:old", "a")}, path: "access?who=token:old"},
+		"certificate under deny":   {state: []fsm.Op{grantOn("cert:app", "a"), deny}, path: "access?who=cert:app"},
+		"administrator under deny": {state: []fsm.Op{grantOn("cert:boss", "a"), deny}, path: "access?who=cert:boss", widens: true},
+		"range in a wider grant":   {state: []fsm.Op{grantOn("10.0.0.0/8", ">"), grantOn("10.1.0.0/16", "a"), deny}, path: "access?who=10.1.0.0/16", widens: true},
+		"range in a lesser grant":  {state: []fsm.Op{grantOn("10.0.0.0/8", "a"), grantOn("10.1.0.0/16", ">")}, path: "access?who=10.1.0.0/16"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newFixture(t, func(config *floehttp.Config) {
+				config.Principals = seen
+				if c.tls {
+					config.TLS = &tls.Config{}
+				}
+			})
+			w.group.Must(tokenNamed("root", fsm.RoleCluster))
+			w.group.Must(c.state...)
+			index := w.group.View().Index
+			request := "DELETE /v1/" + c.path
+
+			dryRun := strings.NewReplacer("tokens?", "tokens/plan?", "access?", "access?check=true&").Replace(request)
+			if got := w.withToken(t, "root", dryRun); !strings.HasPrefix(got, "200") || strings.Contains(got, `"refusal"`) != c.widens {
+				t.Errorf("dry run: %s", got)
+			}
+			if c.widens {
+				got := w.withToken(t, "root", request)
+				if !strings.HasPrefix(got, "400") || !strings.Contains(got, "allow_widening") || w.group.View().Index != index {
+					t.Fatalf("without the parameter: %s", got)
+				}
+				request += "&allow_widening=true"
+			}
+			if got := w.withToken(t, "root", request); !strings.HasPrefix(got, "200") || w.group.View().Index == index {
+				t.Errorf("%s: %s", request, got)
+			}
+		})
+	}
+}
+
+// racedGroup commits another node's change just before the first proposal. Like a real node, it passes a proposal whose
+// author still has the same access.
+type racedGroup struct {
+	*apitest.Group
+	other fsm.Op
+}
+
+func (g *racedGroup) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
+	if g.other != nil {
+		g.Must(g.other)
+		g.other = nil
+	}
+	if v := g.View(); v.CheckAuthor(v.AuthorityIn(ctx), v.AuthorIn(ctx)) == nil {
+		ctx = fsm.WithAuthority(ctx, 0)
+	}
+	return g.Group.Propose(ctx, op, from)
+}
+
+func TestRemovalsAtTwoNodesDoNotOpenTheCluster(t *testing.T) {
+	for name, c := range map[string]struct {
+		others          []fsm.Op
+		removed, status string
+		proposals       int
+	}{
+		"the last two":   {removed: "root", status: "400", proposals: 1},
+		"two of three":   {others: []fsm.Op{tokenNamed("third", fsm.RoleCluster)}, removed: "root", status: "200", proposals: 2},
+		"an app's token": {others: []fsm.Op{tokenNamed("app", fsm.RoleRead)}, removed: "app", status: "200", proposals: 1},
+	} {
+		group := &racedGroup{Group: apitest.NewGroup(), other: fsm.DropToken{Name: "second"}}
+		group.Must(tokenNamed("root", fsm.RoleCluster), tokenNamed("second", fsm.RoleCluster))
+		group.Must(c.others...)
+		w := newFixture(t, func(config *floehttp.Config) { config.Group = group })
+
+		got := w.withToken(t, "root", "DELETE /v1/tokens?name="+c.removed)
+		if !strings.HasPrefix(got, c.status) || !group.View().HasRights() || len(group.Proposals()) != c.proposals {
+			t.Errorf("%s: %s after %d proposals, leaving %d tokens", name, got, len(group.Proposals()), len(group.View().Tokens))
+		}
+	}
+}
+
+func TestRevokeOfAMissingGrantSparesOneThatIsSetMeanwhile(t *testing.T) {
+	w := newFixture(t)
+	w.group.Interleave(fsm.SetToken{Token: fsm.Token{Name: "a", Role: fsm.RoleRead, Hash: fsm.HashToken("a")}, Grant: &access.Grant{}})
+	w.run(t, []step{{"DELETE", "/v1/access?who=token:a", nil, 404, string(api.NoSuchGrant)}})
+}
+
+// silentPrincipals waits for a node that never responds.
+type silentPrincipals struct{ seenPrincipals }
+
+func (p silentPrincipals) Certificates(ctx context.Context) ([]certs.Holder, map[string]string) {
+	<-ctx.Done()
+	return p.seenPrincipals, nil
+}
+
+func TestSilentNodeHardlyDelaysAWithdrawal(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		seen := seenPrincipals{{Principal: "cert:app", Role: fsm.RoleRead, Credential: topics.Credential{Ends: time.Now().Unix() + 3600}}}
+		w := newFixture(t, func(c *floehttp.Config) { c.Principals = silentPrincipals{seen} })
+		w.group.Must(tokenNamed("root", fsm.RoleCluster), tokenNamed("a", fsm.RoleRead), tokenNamed("b", fsm.RoleRead),
+			grantOn("token:b", "a"), grantOn("cert:app", "a"), fsm.SetAccessDefault{Deny: true})
+		var proposed time.Time
+		w.group.Intercept(func(fsm.Op) error {
+			proposed = time.Now()
+			return nil
+		})
+
+		for path, limit := range map[string]time.Duration{"tokens?name=a": 0, "access?who=token:b": 0, "access?who=cert:app": time.Second / 2} {
+			begun := time.Now()
+			got := w.withToken(t, "root", "DELETE /v1/"+path)
+			if delay := proposed.Sub(begun); !strings.HasPrefix(got, "200") || delay > limit {
+				t.Errorf("%s: proposed after %v: %s", path, delay, got)
+			}
+		}
+	})
 }

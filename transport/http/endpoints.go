@@ -93,7 +93,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		traces:   traceEndpoints(c, r, incoming, streams),
 		members:  &memberService{replica: r, nodes: c.Nodes, backlogs: backlogs},
 		settings: &settingService{settings: c.Settings},
-		tokens:   &tokenService{replica: r, tls: c.TLS != nil},
+		tokens:   &tokenService{replica: r, planner: plans, tls: c.TLS != nil},
 		grants:   grants,
 		health:   &healthService{nodes: c.Nodes, serving: c.Serving},
 		certs:    &certificateService{known: c.ListCertificates},
@@ -115,6 +115,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		sender    = aString.named("sender", "the sender's `HOST:PORT`")
 		who       = aString.named("who", "the principal, such as `token:NAME` or an address range").require()
 		dryRun    = aBool.named("check", "only report what would change")
+		widening  = aBool.named(allowWidening, "remove it even if that widens access")
 		seeing    = needs(access.See, "topic")
 
 		failedFile = []param{aString.named("node", "the file's `node`").require(), aString.named("id", "its `id`").require(),
@@ -407,8 +408,8 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: withBody(s.tokens.add, bodyLimit), plan: withBody(s.tokens.planAdd, bodyLimit),
 			summary: "Create an access token or a join token. Only this response contains its secret."},
 		{pattern: "DELETE /v1/tokens", id: "removeToken", role: fsm.RoleCluster, grant: ungranted,
-			handler: call(s.tokens.remove), plan: previewOf(s.planner, s.tokens.removeOp),
-			summary: "Remove a token and its grant.", params: []param{name}},
+			handler: call(s.tokens.remove), plan: call(s.tokens.planRemove),
+			summary: "Remove a token and its grant.", params: []param{name, widening}},
 		{pattern: "GET /v1/access", id: "listGrants", role: fsm.RoleCluster, grant: ungranted,
 			handler: read(s.grants.list),
 			summary: "List the grants, sorted by principal."},
@@ -418,7 +419,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			params:  []param{dryRun}},
 		{pattern: "DELETE /v1/access", id: "revokeGrant", role: fsm.RoleCluster, grant: ungranted,
 			handler: call(s.grants.revoke),
-			summary: "Remove a principal's grant, so that the access default applies.", params: []param{who, dryRun}},
+			summary: "Remove a principal's grant, so that the access default applies.", params: []param{who, dryRun, widening}},
 		{pattern: "GET /v1/access/policy", id: "getAccessPolicy", role: fsm.RoleCluster, grant: ungranted,
 			handler: readIn(s.grants.policy),
 			summary: "Show the access default, the known principals without a grant, and the revoked certificates."},

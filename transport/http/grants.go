@@ -2,6 +2,7 @@ package http
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -87,10 +88,52 @@ func (s *grantService) revoke(ctx context.Context, r *http.Request) (api.GrantCh
 	if err != nil {
 		return api.GrantChanged{}, err
 	}
-	if _, err := s.replica.Read(ctx); err != nil { // so that the plan starts from the current grant
+	v, err := s.replica.readAll(ctx)
+	if err != nil {
 		return api.GrantChanged{}, err
 	}
-	return s.change(ctx, r, who, fsm.DropGrant{Who: who})
+
+	op := fsm.DropGrant{Who: who}
+	refusal, err := s.wideningRefusal(ctx, r, v, op)
+	if err != nil {
+		return api.GrantChanged{}, err
+	}
+	if refusal != "" && !queryOf(r).flag("check") {
+		return api.GrantChanged{}, errorf(api.BadRequest, "%s", refusal)
+	}
+
+	out, err := s.change(ctx, r, who, op)
+	out.Refusal = refusal
+	return out, err
+}
+
+// maxRoleSearch limits how long the search for a certificate's role delays the removal of its grant.
+const maxRoleSearch = 500 * time.Millisecond
+
+// wideningRefusal returns the refusal of a removal that would widen access without permission, or "".
+//
+// Concurrent removals need no order. Each harmless one leaves its clients to a grant that permits no more, and so does a
+// chain of them.
+func (s *grantService) wideningRefusal(ctx context.Context, r *http.Request, v *fsm.View, op fsm.DropGrant) (string, error) {
+	if queryOf(r).flag(allowWidening) {
+		return "", nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxRoleSearch)
+	defer cancel()
+
+	t, err := s.planner.try(ctx, v, op)
+	if err != nil { // a proposal could remove a grant that is set meanwhile, and that nothing has judged
+		if audit, ok := s.replica.Group.(auditor); ok && !queryOf(r).flag("check") {
+			audit.RecordFailure(op, source(r), time.Now(), err)
+		}
+		return "", err
+	}
+	gains := t.Gains()
+	if len(t.ByRemovedGrant(gains)) == 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("removing the grant would widen access, so nothing was changed: %s. To remove it anyway, %s",
+		gains[0].Text, plan.PermitWidening), nil
 }
 
 // change proposes op, or only previews it, and reports its plan.

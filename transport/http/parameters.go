@@ -85,6 +85,9 @@ func (p param) repeat() param {
 var staleParam = aBool.named("stale",
 	"read this node's local replica, with or without quorum; ignored if the response does not use the replicated state")
 
+// allowWidening names the parameter without which a removal that widens access is refused.
+const allowWidening = "allow_widening"
+
 // parameters returns all query parameters that the endpoint accepts.
 func (e *endpoint) parameters() []param {
 	if strings.HasPrefix(e.pattern, "GET ") || e.role == fsm.RoleRead {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -24,6 +25,7 @@ const (
 // tokenService serves access tokens and join tokens.
 type tokenService struct {
 	replica *replica
+	planner *planner
 	tls     bool
 }
 
@@ -167,16 +169,32 @@ func (s *tokenService) checkLockout(t fsm.Token, ttl time.Duration) error {
 }
 
 // removeOp refuses to leave authentication on with no permanent token that can create others.
-func (s *tokenService) removeOp(ctx context.Context, r *http.Request) (fsm.Op, error) {
+func (s *tokenService) removeOp(ctx context.Context, r *http.Request) (fsm.DropToken, error) {
 	name := queryOf(r).Get("name")
 	v, err := s.replica.Read(ctx)
 	if err != nil {
-		return nil, err
+		return fsm.DropToken{}, err
 	}
 	if !s.tls && locksOut(v, name) {
-		return nil, errorf(api.InUse, "%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name)
+		return fsm.DropToken{}, errorf(api.InUse,
+			"%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name)
 	}
 	return fsm.DropToken{Name: name, By: s.requester(r)}, nil
+}
+
+// planRemove gives the verdict of remove.
+func (s *tokenService) planRemove(ctx context.Context, r *http.Request) (api.Plan, error) {
+	op, err := s.removeOp(ctx, r)
+	if err != nil {
+		return api.Plan{}, err
+	}
+	out, err := s.planner.preview(ctx, op)
+	if err != nil {
+		return out, err
+	}
+
+	out.Refusal = s.openingRefusal(r, s.replica.View(), op)
+	return out, nil
 }
 
 func (s *tokenService) remove(ctx context.Context, r *http.Request) (api.Removed, error) {
@@ -184,8 +202,42 @@ func (s *tokenService) remove(ctx context.Context, r *http.Request) (api.Removed
 	if err != nil {
 		return api.Removed{}, err
 	}
-	_, err = s.replica.propose(ctx, r, op)
+
+	_, err = s.replica.changeFrom(ctx, op, source(r), func(ctx context.Context) error {
+		v := s.replica.View()
+		if refusal := s.openingRefusal(r, v, op); refusal != "" {
+			return errorf(api.BadRequest, "%s", refusal)
+		}
+		if s.mayBecomeLast(v, op.Name) {
+			// The state machine refuses a command without an author if any access was withdrawn since this node decided,
+			// through whichever node. This function then runs again. So two removals cannot together open the cluster.
+			ctx = fsm.WithAuthor(ctx, nil)
+		}
+		result, err := s.replica.Group.Propose(ctx, op, source(r))
+		noteProposed(ctx, result)
+		return err
+	})
 	return api.Removed{Removed: 1}, err
+}
+
+// openingRefusal returns the refusal of a removal that would turn authentication off without permission, or "".
+func (s *tokenService) openingRefusal(r *http.Request, v *fsm.View, op fsm.DropToken) string {
+	after, _, err := v.Simulate(op)
+	if err != nil || queryOf(r).flag(allowWidening) { // after an error, the proposal decides
+		return ""
+	}
+	if removal := (plan.Transition{Before: v, After: after, TLS: s.tls}); !removal.OpensCluster() {
+		return ""
+	}
+	return fmt.Sprintf("%s is the last token, and without it the cluster needs no credentials; nothing was changed. "+
+		"First add another with floe token add NAME --role cluster, or %s", op.Name, plan.PermitWidening)
+}
+
+// mayBecomeLast reports whether concurrent removals could leave only this token to keep authentication on. The check against
+// a lockout lets an administrator's token go last, so the removals of other tokens need not wait for each other.
+func (s *tokenService) mayBecomeLast(v *fsm.View, name string) bool {
+	isLesser := func(t fsm.Token) bool { return t.Name == name && t.Role != fsm.RoleCluster }
+	return !s.tls && !slices.ContainsFunc(v.Tokens, isLesser)
 }
 
 func locksOut(v *fsm.View, name string) bool {

@@ -211,7 +211,7 @@ func TestCommandsPointOutMistakes(t *testing.T) {
 		{"access grant token:team --publish east/>", "widens access: token:team gains publish on east/>\nwarning: the pattern east/>"},
 		{"access list", "no grant: cert:dashboard (all topics, role read)"},
 		{"access check cert:dashboard publish a", "denied: publish needs the role publish"},
-		{"access revoke token:team", "widens access: token:team gains access to all topics"},
+		{"access revoke token:team --allow-widening", "widens access: token:team gains access to all topics"},
 		{"access default deny --check", "cert:dashboard would lose access to topics: n1/ice-"},
 		{"access default", "allow"},
 		{"access default deny", "cert:dashboard loses access to topics: n1/nats-"},

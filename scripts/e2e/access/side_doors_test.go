@@ -95,7 +95,7 @@ func TestGrantHidesOtherTopics(t *testing.T) {
 		}
 	}
 
-	s.admin("access", "revoke", "127.0.0.0/24")
+	s.admin("access", "revoke", "127.0.0.0/24", "--allow-widening")
 	wantPart(t, "public metrics", s.metrics(principal{}), `topic="secret"`)
 	s.admin("access", "grant", "anonymous")
 	if text := s.metrics(principal{token: "wrong"}); strings.Contains(text, "topic=") ||
@@ -169,7 +169,7 @@ func TestChangedGrantAppliesToOpenConnectionsAndSubscriptions(t *testing.T) {
 	wantPart(t, "NATS publisher", fmt.Sprint(c.LastError()), `Permissions Violation for Publish to "other"`)
 	admin.publish("other", "a", "c") // a is linked to b
 	wantText(t, "after the grant", fmt.Sprint(c.received(wide), c.received(queued)), "[b c] [b c]")
-	s.admin("access", "revoke", "token:team")
+	s.admin("access", "revoke", "token:team", "--allow-widening")
 	c.publish("other")
 	wantText(t, "after revoking it", fmt.Sprint(c.received(wide), c.received(queued)), "[other] [other]")
 }

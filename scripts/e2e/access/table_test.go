@@ -86,7 +86,7 @@ func TestGrantsOnEveryProtocol(t *testing.T) {
 			}
 		}
 		if strings.HasPrefix(row.name, "127.") { // the address then falls under the next row's principal
-			s.admin("access", "revoke", row.name)
+			s.admin("access", "revoke", row.name, "--allow-widening")
 		}
 	}
 	for _, protocol := range []string{"http", "nats", "ice", "rmr"} {

@@ -163,7 +163,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 		{"clusters", "add", "east", other.Peer()}, {"clusters", "add", "east", floetest.StartNode(t, "next").Peer(), "--replace"},
 		{"clusters", "remove", "east"}, {"create", "F"},
 		{"policy", "set", "a.>", "--durable"}, {"policy", "remove", "a.>"},
-		{"access", "grant", "10.0.5.0/24", "--publish", "A"}, {"access", "revoke", "10.0.5.0/24"},
+		{"access", "grant", "10.0.5.0/24", "--publish", "A"}, {"access", "revoke", "10.0.5.0/24", "--allow-widening"},
 		{"access", "default", "allow"}, {"cert", "revoke", strings.Repeat("0", 32)},
 		{"import", "icestorm", "--leave-out", "--service-at", "127.0.0.1:44701",
 			"../../../transport/ice/icestorm/testdata/odd.export"},

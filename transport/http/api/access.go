@@ -36,6 +36,8 @@ type GrantChanged struct {
 	Applied bool `json:"applied"`
 	// Widens describes the access that is gained, if any.
 	Widens string `json:"widens,omitempty"`
+	// Refusal is set in a dry run if the removal of the grant would be refused because it widens access.
+	Refusal string `json:"refusal,omitempty"`
 	// Warnings describe likely mistakes, such as a principal that no node knows.
 	Warnings []string `json:"warnings,omitempty"`
 	// Clients lists the connections that lose their access to topics when the access default becomes deny.

@@ -44,7 +44,7 @@ type ApplyFiles struct {
 	Match []string `json:"match,omitempty"`
 	// AllowEmpty permits Prune although a file has no command.
 	AllowEmpty bool `json:"allow_empty,omitempty"`
-	// AllowWidening permits Prune to remove a grant although its principal gains access by that.
+	// AllowWidening permits Prune or an undo file to remove a grant although its principal gains access by that.
 	AllowWidening bool `json:"allow_widening,omitempty"`
 	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`

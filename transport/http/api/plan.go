@@ -17,6 +17,8 @@ type Plan struct {
 	Gains []Gain `json:"gains,omitempty"`
 	// Warnings describe the gains, the events at risk, and what else weakens delivery.
 	Warnings []string `json:"warnings,omitempty"`
+	// Refusal is set if the removal would be refused because it widens access.
+	Refusal string `json:"refusal,omitempty"`
 	// RaisesVersion is true if the change raises the cluster version, so that no node can go back to an older release.
 	RaisesVersion bool `json:"raises_version,omitempty"`
 	// Takeover is set for a restore that may affect another cluster's RMR applications, if the request asks for it.

@@ -127,7 +127,7 @@ type Apply struct {
 	Prune bool `json:"prune,omitempty"`
 	// AllowEmpty permits Prune although the script has no command.
 	AllowEmpty bool `json:"allow_empty,omitempty"`
-	// AllowWidening permits Prune to remove a grant although its principal gains access by that.
+	// AllowWidening permits Prune or an undo file to remove a grant although its principal gains access by that.
 	AllowWidening bool `json:"allow_widening,omitempty"`
 	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`
@@ -154,7 +154,7 @@ type Applied struct {
 	Gains []Gain `json:"gains,omitempty"`
 	// RaisesVersion is true if the change raises the cluster version; see [Plan].
 	RaisesVersion bool `json:"raises_version,omitempty"`
-	// Refusal is set in a dry run if the real apply would be refused because pruning widens access.
+	// Refusal is set in a dry run if the real apply would be refused because removing a grant widens access.
 	Refusal string `json:"refusal,omitempty"`
 	// Undo is an undo file that takes back this apply alone. It is set after a removal, if the request had the header
 	// Floe-Undo and no file was due before the change.

@@ -24,10 +24,16 @@ func (c *Client) SetGrant(ctx context.Context, g api.Grant, check bool) (api.Gra
 	return change[api.GrantChanged](ctx, c, http.MethodPost, "/v1/access", q, g)
 }
 
-// RevokeGrant removes the grant of a principal, which lifts its limits. With check, it only reports what would change.
+// RevokeGrant removes the grant of a principal. The node refuses if the principal would gain access by that. With check,
+// it only reports what would change.
 func (c *Client) RevokeGrant(ctx context.Context, who string, check bool) (api.GrantChanged, error) {
+	return c.RevokeGrantWith(ctx, who, check, RemovalOptions{})
+}
+
+// RevokeGrantWith is like [Client.RevokeGrant], with options.
+func (c *Client) RevokeGrantWith(ctx context.Context, who string, check bool, o RemovalOptions) (api.GrantChanged, error) {
 	q := url.Values{"who": {who}, "check": {strconv.FormatBool(check)}}
-	return change[api.GrantChanged](ctx, c, http.MethodDelete, "/v1/access", q, nil)
+	return change[api.GrantChanged](ctx, c, http.MethodDelete, "/v1/access", o.addTo(q), nil)
 }
 
 // CheckAccess reports whether a principal may publish on, subscribe to or manage a topic.

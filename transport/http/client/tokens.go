@@ -21,9 +21,27 @@ func (c *Client) Tokens(ctx context.Context) ([]api.Token, error) {
 	return get[[]api.Token](ctx, c, "/v1/tokens", nil)
 }
 
-// RemoveToken deletes a token.
+// RemovalOptions are the parameters of [Client.RemoveTokenWith] and [Client.RevokeGrantWith].
+type RemovalOptions struct {
+	// AllowWidening permits a removal that widens access. Nodes of v0.14.0 and older refuse it.
+	AllowWidening bool
+}
+
+func (o RemovalOptions) addTo(q url.Values) url.Values {
+	if o.AllowWidening {
+		q.Set("allow_widening", "true")
+	}
+	return q
+}
+
+// RemoveToken deletes a token. The node refuses if the cluster would then need no credentials.
 func (c *Client) RemoveToken(ctx context.Context, name string) (api.Removed, error) {
-	return change[api.Removed](ctx, c, http.MethodDelete, "/v1/tokens", url.Values{"name": {name}}, nil)
+	return c.RemoveTokenWith(ctx, name, RemovalOptions{})
+}
+
+// RemoveTokenWith is like [Client.RemoveToken], with options.
+func (c *Client) RemoveTokenWith(ctx context.Context, name string, o RemovalOptions) (api.Removed, error) {
+	return change[api.Removed](ctx, c, http.MethodDelete, "/v1/tokens", o.addTo(url.Values{"name": {name}}), nil)
 }
 
 // Keys lists the gossip encryption keys of all nodes.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"floe/fsm"
 	"floe/routing"
@@ -225,28 +226,37 @@ func withoutPart(err error) error {
 }
 
 func (p *applyPlan) transition() plan.Transition {
-	return plan.Transition{Before: p.all, After: p.after, Viewer: p.permissions}
+	return plan.Transition{Before: p.all, After: p.after, Viewer: p.permissions, Now: time.Now().UnixNano()}
 }
 
-// report adds the harm of the change to the response. It refuses access that widens because a grant is pruned, since no
-// file names that. A dry run only notes the refusal, so that it can still show the diff.
+// report adds the harm of the change to the response. It refuses access that widens because a prune or an undo file
+// removes a grant. A dry run only notes the refusal, so that it can still show the diff.
 func (p *applyPlan) report(harm api.Plan) error {
 	p.out.Losses, p.out.AtRisk, p.out.Gains = harm.Losses, harm.AtRisk, harm.Gains
 	p.out.RaisesVersion = harm.RaisesVersion
 	p.out.Warnings = append(p.out.Warnings, harm.Warnings[:min(len(harm.Warnings), maxWarnings)]...)
-	if p.pruned[kindGrants] == 0 || p.req.AllowWidening {
+	if p.req.AllowWidening {
 		return nil
 	}
 	principals := p.transition().ByRemovedGrant(harm.Gains)
 	if len(principals) == 0 {
 		return nil
 	}
-	p.out.Refusal = fmt.Sprintf("pruning grants would widen the access of %.500s; nothing was changed. Add the grants to the files, "+
-		"where the line \"access grant %s\" takes all access away, or permit it with --allow-widening", strings.Join(principals, ", "), principals[0])
+	p.out.Refusal = p.wideningRefusal(principals)
 	if p.req.Check {
 		return nil
 	}
 	return errorf(api.BadRequest, "%s", p.out.Refusal)
+}
+
+func (p *applyPlan) wideningRefusal(principals []string) string {
+	names := strings.Join(principals, ", ")
+	if p.pruned[kindGrants] == 0 {
+		return fmt.Sprintf("the undo file removes grants, which would widen the access of %.500s; nothing was changed. If you mean that, %s",
+			names, plan.PermitWidening)
+	}
+	return fmt.Sprintf("pruning grants would widen the access of %.500s; nothing was changed. Add the grants to the files, "+
+		"where the line \"access grant %s\" takes all access away, or %s", names, principals[0], plan.PermitWidening)
 }
 
 // describe completes the diff, and checks it against the one that the caller has reviewed.

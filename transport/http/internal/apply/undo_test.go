@@ -54,6 +54,7 @@ func TestChangeThatRevertCannotUndoWaitsForAnUndoFileThatRestoresAll(t *testing.
 			t.Fatalf("%.30s with the receipt: got %d %.200s", c.path, done.Code, done.Body)
 		}
 		undo := apitest.Files("undo", offer.Body.String())
+		undo.AllowWidening = true // the last one removes the grant of cert:a
 		if first, second := w.ApplyFiles(t, undo), w.ApplyFiles(t, undo); second.Index != first.Index || second.Warnings != nil {
 			t.Errorf("%.30s: a second undo: %+v", c.path, second)
 		}
@@ -164,5 +165,24 @@ func TestUndoneLinkIsLookedUpOnlyForAnotherClusterUnderAGrant(t *testing.T) {
 		if got := w.Send(t, "POST", "/v1/apply/files", undo, "Authorization", "Bearer "+token).Body.String(); apitest.Kind(got) != "" {
 			t.Errorf("%+v: %s", link, got)
 		}
+	}
+}
+
+func TestUndoFileThatWidensAccessByRemovingAGrantNeedsPermission(t *testing.T) {
+	w := configured(t)
+	w.group.Must(fsm.SetGrant{Grant: access.Grant{Who: "cert:new", Publish: []string{"a"}}})
+	b, _ := fsm.Command{Op: fsm.ChangeAccess{Drop: []string{"cert:new"}}}.Encode()
+	undo := apitest.Files("u", "floe-undo 1 "+w.group.View().ClusterID+"\n"+base64.StdEncoding.EncodeToString(b)+"\nend\n")
+
+	dryRun := w.ApplyFiles(t, apitest.Checking(undo))
+	status, body, _ := w.Do(t, "POST", "/v1/apply/files", undo)
+	if dryRun.Refusal == "" || status != http.StatusBadRequest || w.group.View().Grants.Of("cert:new") == nil {
+		t.Fatalf("got %d %s, after the refusal %q in the dry run", status, body, dryRun.Refusal)
+	}
+
+	undo.AllowWidening = true
+	w.ApplyFiles(t, undo)
+	if w.group.View().Grants.Of("cert:new") != nil {
+		t.Error("the grant is still there")
 	}
 }

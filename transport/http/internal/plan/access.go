@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"floe/fsm"
 	"floe/topics/access"
@@ -15,9 +16,14 @@ import (
 // Ungranted is the principal of a gain of all principals that have no grant.
 const Ungranted = "*"
 
+// OpensCluster reports whether the change turns authentication off.
+func (t Transition) OpensCluster() bool {
+	return t.Before.HasRights() && !t.After.HasRights() && !t.TLS
+}
+
 // Gains lists who may do something after the change that was refused before.
 func (t Transition) Gains() (all []api.Gain) {
-	if t.Before.HasRights() && !t.After.HasRights() && !t.TLS {
+	if t.OpensCluster() {
 		all = append(all, api.Gain{Who: access.Anonymous, Text: "without its last token, the cluster needs no credentials"})
 	}
 	was, is := tokenRoles(t.Before), tokenRoles(t.After)
@@ -45,12 +51,16 @@ func (t Transition) Gains() (all []api.Gain) {
 }
 
 // ByRemovedGrant returns the principals among gains that owe them to the removal of their grant. A token that does not exist
-// is not one of them.
+// or has expired is not one of them.
 func (t Transition) ByRemovedGrant(gains []api.Gain) (principals []string) {
-	tokens := tokenRoles(t.After)
+	valid := map[string]bool{}
+	for _, token := range t.After.Tokens {
+		valid[access.Token(token.Name)] = !token.Joins() && !token.Ended(time.Unix(0, t.Now))
+	}
+
 	for _, g := range gains {
 		_, isToken := access.TokenName(g.Who)
-		exists := !isToken || tokens[g.Who] != ""
+		exists := !isToken || valid[g.Who]
 		if exists && t.Before.Grants.Of(g.Who) != nil && t.After.Grants.Of(g.Who) == nil {
 			principals = append(principals, g.Who)
 		}

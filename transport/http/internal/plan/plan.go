@@ -15,6 +15,9 @@ import (
 	"floe/transport/http/api"
 )
 
+// PermitWidening ends the refusal of a removal that widens access.
+const PermitWidening = "permit it with --allow-widening (over HTTP: allow_widening)"
+
 // Transition is a change of the state. Only Before and After are required.
 type Transition struct {
 	// Before and After are complete states.
@@ -25,7 +28,8 @@ type Transition struct {
 	TLS bool
 	// Pattern identifies a policy that the user has set. Links of its topics get their warning even if it is not new.
 	Pattern string
-	// Now is the time in Unix nanoseconds. It decides whether the backlog of a removed policy is still durable.
+	// Now is the time in Unix nanoseconds. It decides whether the backlog of a removed policy is still durable, and which
+	// tokens have expired.
 	Now int64
 
 	// Certificates maps the principals of the known certificates to their highest roles.

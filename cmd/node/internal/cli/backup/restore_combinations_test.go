@@ -130,7 +130,7 @@ func newAccessHistory(t *testing.T) *accessHistory {
 		h.withdrawnLater = append(h.withdrawnLater, tokenCredential("late", floe("token add late --role read")))
 		floe("access default deny --yes")
 		floe("access grant cert:narrowed --publish public --yes")
-		floe("access revoke cert:dropped --yes")
+		floe("access revoke cert:dropped --allow-widening")
 		floe("cert revoke " + revokedBefore)
 	})
 	h.refused = append(h.refused, certificateCredential(revokedBefore), publisherCredential("without a grant", ""),

@@ -92,5 +92,6 @@ func TestNewAndRestoredTokensAreReported(t *testing.T) {
 	if _, errs := clitest.MustRun(t, target, "token", "remove", "root", "--diff", "--token-file", token); !strings.Contains(errs, "needs no credentials") {
 		t.Errorf("the plan of removing the last token: %s", errs)
 	}
-	clitest.StartOnPTY(t, env, "floe-bin", "token", "remove", "root", "--json", "--token-file", token).Expect(`"removed": 1`)
+	clitest.StartOnPTY(t, env, "floe-bin", "token", "remove", "root", "--json", "--yes", "--allow-widening", "--token-file", token).
+		Expect(`"removed": 1`)
 }

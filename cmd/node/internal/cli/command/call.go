@@ -15,6 +15,8 @@ type Call struct {
 	Flags *pflag.FlagSet
 	// Instances[i] is the INSTANCE/ prefix of argument i, if it names another cluster. Only the shell sets it.
 	Instances []string
+
+	wideningConfirmed bool // see Preview.Widens
 }
 
 // Bool reports whether a flag exists and is true.

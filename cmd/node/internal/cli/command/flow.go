@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/transport/http/api"
 )
 
@@ -33,6 +34,9 @@ type Preview struct {
 	Report func() error
 
 	Consent Consent
+	// Widens is set if the node refuses the change because it widens access. A yes on a terminal permits it, but --yes
+	// does not; see [Call.AllowsWidening].
+	Widens bool
 	// Refusal, if set, replaces errNoConsent. Alternative, if set, is added to the error of a change that lacks consent.
 	Refusal     error
 	Alternative string
@@ -70,6 +74,15 @@ func AddPlanFlags(f *pflag.FlagSet) {
 	AddDiffFlag(f)
 	f.Bool("yes", false, "do not ask for confirmation on a terminal")
 }
+
+// AddWideningFlag adds --allow-widening, which counts only on the command line.
+func AddWideningFlag(f *pflag.FlagSet, usage string) {
+	f.Bool("allow-widening", false, usage)
+	flagvalue.MarkNotInherited(f, "allow-widening")
+}
+
+// AllowsWidening reports whether the user has permitted a removal that widens access, by the flag or on a terminal.
+func (c *Call) AllowsWidening() bool { return c.Bool("allow-widening") || c.wideningConfirmed }
 
 // DryRun reports whether the command must change nothing.
 func (c *Call) DryRun() bool { return c.Bool("diff") || c.Bool("check") }
@@ -129,6 +142,7 @@ func (s *Session) ObtainConsent(c *Call, p Preview) error {
 	if !s.Confirm("continue?") {
 		return ErrNotConfirmed
 	}
+	c.wideningConfirmed = p.Widens
 	return nil
 }
 

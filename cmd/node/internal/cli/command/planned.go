@@ -94,9 +94,10 @@ func (s *Session) RequestFlow(c *Call, request func(*client.Client) error, lines
 			return Preview{}, nil // the change gets the same refusal, and an audit line
 		}
 		warnings = plan.Warnings
-		return Preview{Value: plan, Consent: AskIf(harmful), Show: func(s *Session) {
+		return Preview{Value: plan, Consent: AskIf(harmful), Widens: plan.Refusal != "", Show: func(s *Session) {
 			s.PrintEach("%s", lines)
 			s.printPlan(plan)
+			s.WarnOfRefusal(c, plan.Refusal)
 		}}, err
 	}
 	commit := func(shown bool) error {
@@ -107,6 +108,13 @@ func (s *Session) RequestFlow(c *Call, request func(*client.Client) error, lines
 		return err
 	}
 	return Flow{Plan: plan, AlwaysPlans: true, Commit: commit}
+}
+
+// WarnOfRefusal prints, in a dry run, why the node would refuse the change. refusal may be "".
+func (s *Session) WarnOfRefusal(c *Call, refusal string) {
+	if refusal != "" && c.DryRun() {
+		s.PrintWarnings([]string{"the node will refuse this: " + refusal})
+	}
 }
 
 func (s *Session) printPlan(p api.Plan) {

@@ -42,13 +42,13 @@ standard error what only a cluster can check.`,
 			f.Var(&flagvalue.Repeated{Kind: "pattern"}, "match", "prune only the topics that match `PATTERN`, and their links and groups; repeatable")
 			f.Bool("allow-empty", false, "prune even if a file has no command")
 			f.Bool("allow-skipped", false, "prune even if a directory holds commands that are not applied")
-			f.Bool("allow-widening", false, "prune a grant even if its principal gains access by that")
+			command.AddWideningFlag(f, "let --prune or an undo file remove a grant even if its principal gains access by that")
 			f.Bool("check", false, "only validate the files; also works without a node")
 			command.AddPlanFlags(f)
 			f.Bool("exit-code", false, "with --diff, exit 1 if anything would change")
 			f.Bool("detailed-exit-code", false, "like --exit-code, but exit 7, which no error does")
 			f.Var(flagvalue.Text(""), "if-plan", "apply only the changes for which --diff printed this `ID`")
-			for _, name := range []string{"only", "match", "allow-empty", "allow-skipped", "allow-widening", "exit-code", "detailed-exit-code"} {
+			for _, name := range []string{"only", "match", "allow-empty", "allow-skipped", "exit-code", "detailed-exit-code"} {
 				flagvalue.MarkNotInherited(f, name)
 			}
 		},
@@ -87,6 +87,7 @@ func runApply(ctx context.Context, s *command.Session, c *command.Call) (err err
 // applyFiles sends req, which may be a dry run, and prints the result.
 func applyFiles(ctx context.Context, s *command.Session, c *command.Call, req api.ApplyFiles) error {
 	diff := c.Bool("diff")
+	req.AllowWidening = c.AllowsWidening()
 	applied, err := s.Client.ApplyFiles(ctx, req)
 	if command.IsOlderNode(err) {
 		applied, err = applyOnOlderNode(ctx, s, req)
@@ -135,15 +136,12 @@ func planApply(ctx context.Context, s *command.Session, c *command.Call, req *ap
 	if err != nil && !command.IsOlderNode(err) {
 		return command.Preview{}, err
 	}
-	if would.Refusal != "" {
-		return command.Preview{}, &api.Error{Kind: api.BadRequest, Message: would.Refusal}
-	}
 	plan := api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Gains: would.Gains, RaisesVersion: would.RaisesVersion}
 	if !plan.NeedsConsent() {
 		return command.Preview{}, nil
 	}
 	req.IfPlan = would.Plan
-	return command.Preview{Consent: command.AskTerminal, Show: func(s *command.Session) {
+	return command.Preview{Consent: command.AskTerminal, Widens: would.Refusal != "", Show: func(s *command.Session) {
 		printApplied(s, would)
 		s.PrintWarnings(would.Warnings)
 	}}, nil
@@ -151,7 +149,7 @@ func planApply(ctx context.Context, s *command.Session, c *command.Call, req *ap
 
 func applyRequest(c *command.Call) (api.ApplyFiles, error) {
 	req := api.ApplyFiles{Prune: c.Bool("prune"), Match: c.List("match"), AllowEmpty: c.Bool("allow-empty"),
-		Check: c.Bool("check") || c.Bool("diff"), IfPlan: c.Text("if-plan"), AllowWidening: c.Bool("allow-widening")}
+		Check: c.Bool("check") || c.Bool("diff"), IfPlan: c.Text("if-plan"), AllowWidening: c.AllowsWidening()}
 	for _, kinds := range c.List("only") {
 		req.Only = append(req.Only, strings.Split(kinds, ",")...)
 	}

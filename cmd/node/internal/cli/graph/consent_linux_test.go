@@ -34,7 +34,19 @@ func TestTerminalIsAskedBeforeDurableEventsGoOrAccessWidens(t *testing.T) {
 	}
 	begin("apply --yes " + dir + "/access").Expect(`(?s)saved what.*cert:app gains`)
 	begin("apply " + dir + "/graph").Expect("no change")
-	begin("access revoke cert:app --json").Expect(`"applied": true`)
+	begin("access revoke cert:app --yes").Expect(`nothing was changed.*--allow-widening`)
+	agree := func(command, result string) {
+		s := begin(command)
+		s.Expect(`(?s)cert:app gains.*continue\?`)
+		s.Send("y\r")
+		s.Expect(result)
+	}
+	agree("access revoke cert:app --json", `"applied": true`)
+	clitest.MustRun(t, address, "access", "grant", "cert:app")
+	agree("apply --prune "+clitest.WriteTemp(t, "access.txt", "access default allow"), "saved what")
+	if out, _ := clitest.MustRun(t, address, "access", "list"); strings.Contains(out, "cert:app") {
+		t.Errorf("grants: %q", out)
+	}
 
 	interrupted := begin("destroy orders")
 	interrupted.Expect(`continue\?`)

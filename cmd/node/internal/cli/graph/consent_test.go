@@ -94,7 +94,7 @@ func TestUndoKeepsTheGrantOfALaterToken(t *testing.T) {
 		t.Error(errs)
 	}
 	undo := regexp.MustCompile(`\S+\.undo`).FindString(note)
-	if out, _ := floe(0, "", "apply", undo, "--token-file", root); out != "- access grant token:early\n+ policy set A --durable --keep 1h\n" {
+	if out, _ := floe(0, "", "apply", undo, "--allow-widening", "--token-file", root); out != "- access grant token:early\n+ policy set A --durable --keep 1h\n" {
 		t.Errorf("the undo printed %q", out)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 	"floe/transport/http/script"
 )
 
@@ -45,9 +46,13 @@ connections, and removes the Ice subscriptions that it does not permit.`,
 			Short: "remove a principal's grant, and with it its limits",
 			Long: `Remove the grant of a principal. Unless the access default is deny, a token or
 certificate can then do all that its role permits. An address range falls under a
-wider range or under anonymous.
+wider range or under anonymous. If the principal gains access by that, the removal
+needs --allow-widening, or a yes on a terminal.
 To take all access away, use floe access grant WHO without a flag.`,
-			Flags:   addAccessFlags,
+			Flags: func(f *pflag.FlagSet) {
+				addAccessFlags(f)
+				command.AddWideningFlag(f, "remove the grant even if its principal gains access by that")
+			},
 			Example: "floe access revoke cert:dashboard",
 			Run:     runAccessRevoke},
 		{Name: "default", Parent: "access", Args: "[allow|deny]", Max: 1, HasJSON: true, HasStale: true, ArgsChange: true,
@@ -93,7 +98,6 @@ func addAccessFlags(f *pflag.FlagSet) {
 // Both functions may be nil.
 func accessFlow(s *command.Session, c *command.Call, change func(check bool) (api.GrantChanged, error),
 	risky func(api.GrantChanged) bool, done func(api.GrantChanged)) command.Flow {
-	takeJSONAsYes(s, c)
 	report := func(changed api.GrantChanged) error {
 		return s.Print(changed, func() {
 			if changed.Applied && done != nil {
@@ -101,6 +105,7 @@ func accessFlow(s *command.Session, c *command.Call, change func(check bool) (ap
 			}
 			printGrantChanged(s, changed)
 			warnOfAccess(s, changed)
+			s.WarnOfRefusal(c, changed.Refusal)
 			if !changed.Applied {
 				s.Linef("nothing was changed")
 			}
@@ -109,8 +114,10 @@ func accessFlow(s *command.Session, c *command.Call, change func(check bool) (ap
 	plan := func() (command.Preview, error) {
 		would, err := change(true)
 		isRisky := risky != nil && risky(would)
+		widens := would.Refusal != ""
 		return command.Preview{
-			Consent: command.AskIf(isRisky || accessPlan(would).NeedsConsent()),
+			Consent: command.AskIf(isRisky || widens || accessPlan(would).NeedsConsent()),
+			Widens:  widens,
 			Report:  func() error { return report(would) },
 			Show: func(s *command.Session) {
 				printGrantChanged(s, would)
@@ -162,14 +169,16 @@ func runAccessGrant(ctx context.Context, s *command.Session, c *command.Call) er
 }
 
 func runAccessRevoke(ctx context.Context, s *command.Session, c *command.Call) error {
-	return s.RunFlow(c, accessFlow(s, c, func(check bool) (api.GrantChanged, error) { return s.Client.RevokeGrant(ctx, c.Args[0], check) },
-		nil, func(changed api.GrantChanged) {
-			if policy, _ := s.Client.AccessPolicy(ctx); policy.Default == "deny" && changed.Widens == "" {
-				s.Linef("%s no longer has a grant, and the access default is deny", changed.Who)
-			} else {
-				s.Linef("%s is no longer limited by a grant of its own", changed.Who)
-			}
-		}))
+	revoke := func(check bool) (api.GrantChanged, error) {
+		return s.Client.RevokeGrantWith(ctx, c.Args[0], check, client.RemovalOptions{AllowWidening: c.AllowsWidening()})
+	}
+	return s.RunFlow(c, accessFlow(s, c, revoke, nil, func(changed api.GrantChanged) {
+		if policy, _ := s.Client.AccessPolicy(ctx); policy.Default == "deny" && changed.Widens == "" {
+			s.Linef("%s no longer has a grant, and the access default is deny", changed.Who)
+		} else {
+			s.Linef("%s is no longer limited by a grant of its own", changed.Who)
+		}
+	}))
 }
 
 var accessDefaults = []string{"allow", "deny"}

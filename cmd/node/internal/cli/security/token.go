@@ -60,8 +60,13 @@ If no administrator's token is left, run this on a node's machine with --data an
 			Example: "floe token list",
 			Run:     runTokenList},
 		{Name: "remove", Parent: "token", Args: "NAME", Min: 1, Max: 1, HasJSON: true,
-			Short:   "revoke a token",
-			Flags:   command.AddPlanFlags,
+			Short: "revoke a token",
+			Long: `Revoke a token, and remove its grant. Without TLS, removing the last token turns
+authentication off. That needs --allow-widening, or a yes on a terminal.`,
+			Flags: func(f *pflag.FlagSet) {
+				command.AddPlanFlags(f)
+				command.AddWideningFlag(f, "remove the last token, although the cluster then needs no credentials")
+			},
 			Example: "floe token remove ci",
 			Run:     runTokenRemove},
 	}
@@ -220,10 +225,9 @@ func tokenEnd(t api.Token) string {
 }
 
 func runTokenRemove(ctx context.Context, s *command.Session, c *command.Call) error {
-	takeJSONAsYes(s, c)
 	var removed api.Removed
 	remove := func(to *client.Client) (err error) {
-		removed, err = to.RemoveToken(ctx, c.Args[0])
+		removed, err = to.RemoveTokenWith(ctx, c.Args[0], client.RemovalOptions{AllowWidening: c.AllowsWidening()})
 		return err
 	}
 	if err := s.RunFlow(c, s.RequestFlow(c, remove, "- token "+c.Args[0])); err != nil || c.DryRun() {
@@ -245,11 +249,4 @@ func JoinToken(flags *pflag.FlagSet) (string, error) {
 		return "", ErrTwoJoinTokens
 	}
 	return command.TokenIn("join-token-file", file)
-}
-
-// takeJSONAsYes is for the commands that already asked in v0.5.0, whose scripts may rely on --json to skip the question.
-func takeJSONAsYes(s *command.Session, c *command.Call) {
-	if s.JSON {
-		_ = c.Flags.Set("yes", "true") // each of them has the flag
-	}
 }
