@@ -18,6 +18,7 @@ import (
 	"floe/transport/certs"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
+	"floe/transport/ice/proto"
 )
 
 func TestChangesOfAccessTakeEffectButLockNobodyOut(t *testing.T) {
@@ -223,4 +224,50 @@ func TestSilentNodeHardlyDelaysAWithdrawal(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestDenyKeepsImportedSubscribersInAGrantedNetwork(t *testing.T) {
+	const script = `{"script":"access grant 10.1.0.0/24 --subscribe T; access default deny"`
+	for name, c := range map[string]struct {
+		state          []fsm.Op
+		dryRun, change string
+	}{
+		"default": {state: []fsm.Op{grantOn("10.1.0.0/24", "T")},
+			dryRun: `POST /v1/access/default?check=true {"default":"deny"}`, change: `POST /v1/access/default {"default":"deny"}`},
+		"apply": {dryRun: "POST /v1/apply " + script + `,"check":true}`, change: "POST /v1/apply " + script + "}"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			held := api.ImportIceStorm{Instance: "IceStorm", Topics: []string{"T"}}
+			for _, text := range []string{"inside:tcp -h 10.1.0.50 -p 1", "outside:tcp -h 10.9.0.50 -p 1", "indirect@Adapter"} {
+				proxy, _ := proto.ParseProxy(text)
+				held.Receivers = append(held.Receivers, api.ImportReceiver{Topic: "T", Proxy: proto.AppendProxy(nil, &proxy, proto.Encoding11)})
+			}
+			w := newFixture(t)
+			parts, err := floehttp.PlanImport(w.group.View(), &held)
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.group.Must(parts[0], tokenNamed("root", fsm.RoleCluster))
+			w.group.Must(c.state...)
+
+			for _, request := range []string{c.dryRun, c.change} {
+				if got := w.withToken(t, "root", request); !strings.HasPrefix(got, "409") || !strings.Contains(got, "floe unsubscribe T indirect") {
+					t.Fatalf("%s: %s", request, got)
+				}
+			}
+			w.group.Must(fsm.Unsubscribe{Topic: "T", Identity: topics.Identity{Name: "indirect"}})
+			for _, request := range []string{c.dryRun, c.change} {
+				if got := w.withToken(t, "root", request); !strings.Contains(got, `"outside"`) || strings.Contains(got, "inside") {
+					t.Errorf("%s: %s", request, got)
+				}
+			}
+
+			if left := w.group.View().Graph.Topic("T").Subscriptions; len(left) != 1 || left[0].Identity.Name != "inside" {
+				t.Errorf("subscriptions: %+v", left)
+			}
+			if history := w.withToken(t, "root", "GET /v1/history"); !strings.Contains(history, "access default deny") {
+				t.Errorf("history: %s", history)
+			}
+		})
+	}
 }

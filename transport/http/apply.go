@@ -37,7 +37,7 @@ func (s *applyService) applyFiles(ctx context.Context, r *http.Request, req api.
 			return api.Applied{}, err
 		}
 	}
-	node := applyNode{s, r}
+	node := applyNode{s, requestState{s.replica, r}}
 	engine := apply.Engine{State: node, Observer: node, Clusters: s.planner.clusters, RouteOptions: s.routeOptions, WireError: wireError}
 	return engine.Apply(ctx, req, r.Header.Get(undoHeader))
 }

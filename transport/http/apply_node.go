@@ -11,10 +11,24 @@ import (
 	"floe/transport/http/internal/apply"
 )
 
+// requestState reads and changes the complete state on behalf of a request's caller.
+type requestState struct {
+	state   *replica
+	request *http.Request
+}
+
+func (s requestState) View() *fsm.View { return s.state.View() }
+
+func (s requestState) ReadAll(ctx context.Context) (*fsm.View, error) { return s.state.readAll(ctx) }
+
+func (s requestState) Propose(ctx context.Context, op fsm.Op) (fsm.Result, error) {
+	return s.state.propose(ctx, s.request, op)
+}
+
 // applyNode implements [apply.State] and [apply.Observer] on behalf of a request's caller.
 type applyNode struct {
 	*applyService
-	request *http.Request
+	requestState
 }
 
 func (n applyNode) caller() apply.Caller {
@@ -29,12 +43,6 @@ func (n applyNode) caller() apply.Caller {
 func (n applyNode) Read(ctx context.Context) (*fsm.View, apply.Caller, error) {
 	v, err := n.replica.readAll(ctx)
 	return v, n.caller(), err
-}
-
-func (n applyNode) View() *fsm.View { return n.replica.View() }
-
-func (n applyNode) Propose(ctx context.Context, op fsm.Op) (fsm.Result, error) {
-	return n.replica.propose(ctx, n.request, op)
 }
 
 func (n applyNode) LoadRoutes(ctx context.Context, u routing.Update, condition fsm.Condition) (fsm.Result, error) {

@@ -15,6 +15,7 @@ import (
 	"floe/transport/certs"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/apply"
+	"floe/transport/http/internal/imported"
 	"floe/transport/http/internal/plan"
 )
 
@@ -136,15 +137,24 @@ func (s *grantService) wideningRefusal(ctx context.Context, r *http.Request, v *
 		gains[0].Text, plan.PermitWidening), nil
 }
 
-// change proposes op, or only previews it, and reports its plan.
+// change proposes op, or only previews it, and reports its plan. Imported subscribers in granted networks stay.
 func (s *grantService) change(ctx context.Context, r *http.Request, who string, op fsm.Op) (api.GrantChanged, error) {
 	out := api.GrantChanged{Who: who, Unsubscribed: []api.Change{}, Links: []api.Change{}}
+	var imports imported.Keeper
+	try := func(v *fsm.View) (plan.Transition, error) {
+		extended, err := imports.Extend(ctx, v, op)
+		if err != nil {
+			return plan.Transition{}, err
+		}
+		return s.planner.try(ctx, v, extended)
+	}
+
 	if queryOf(r).flag("check") {
 		v, err := s.replica.readAll(ctx)
 		if err != nil {
 			return out, err
 		}
-		t, err := s.planner.try(ctx, v, op)
+		t, err := try(v)
 		if err != nil {
 			return out, err
 		}
@@ -153,23 +163,26 @@ func (s *grantService) change(ctx context.Context, r *http.Request, who string, 
 		out.Widens = gainsText(t)
 		return out, nil
 	}
-	t, refusal := s.planner.try(ctx, s.replica.View(), op)
+
+	t, refusal := try(s.replica.View())
 	if refusal == nil { // otherwise the proposal decides
 		_, out.Discarded = lostSubscriptions(ctx, t)
 	}
-	result, err := s.replica.propose(ctx, r, op)
+	result, err := imports.Propose(ctx, requestState{s.replica, r}, op)
 	if err != nil {
 		return out, err
 	}
 	v := s.replica.View()
 	if changes, _ := v.History.After(result.Index - 1); len(changes) > 0 && changes[0].Index == result.Index {
 		out.Unsubscribed = graphChanges(v, changes[0])
+		out.Cut = changes[0].Cut // the result of a batch has no count
 	}
 	if refusal == nil {
 		out.Removed, out.Added = grantDiff(t, who)
 		out.Widens = gainsText(t) // only now, because it may wait for other nodes
 	}
-	out.Applied, out.Cut = true, len(out.Unsubscribed) < result.Count
+	out.Applied = true
+	out.Cut = out.Cut || len(out.Unsubscribed) < result.Count
 	return out, nil
 }
 

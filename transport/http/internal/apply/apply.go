@@ -103,7 +103,7 @@ func (e Engine) plan(ctx context.Context, d *desired, req api.ApplyFiles) (*appl
 	if err := p.compare(d, e.RouteOptions); err != nil {
 		return nil, err
 	}
-	if err := p.verify(); err != nil {
+	if err := p.verify(ctx); err != nil {
 		return nil, err
 	}
 	p.out.NeedsUndoFile = req.Check && len(p.undoOps(p.permissions)) > 0
@@ -145,7 +145,7 @@ func (e Engine) commit(ctx context.Context, p *applyPlan, savesUndo bool) error 
 func (e Engine) propose(ctx context.Context, p *applyPlan, op fsm.Op) (fsm.Result, error) {
 	routes, ok := op.(fsm.ChangeRoutes)
 	if !ok {
-		return e.State.Propose(ctx, op)
+		return p.imports.Propose(ctx, e.State, op)
 	}
 	var unchanged fsm.Condition
 	if p.req.IfPlan != "" { // a full table would also replace routes that the diff did not show

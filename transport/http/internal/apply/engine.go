@@ -15,6 +15,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/federation"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/imported"
 	"floe/transport/http/internal/linktarget"
 )
 
@@ -31,11 +32,9 @@ type Engine struct {
 
 // State reads and changes the replicated state on behalf of the caller.
 type State interface {
+	imported.State
 	// Read performs a linearizable read. It returns the complete state, and the caller's current access.
 	Read(ctx context.Context) (*fsm.View, Caller, error)
-	// View returns the local replica.
-	View() *fsm.View
-	Propose(ctx context.Context, op fsm.Op) (fsm.Result, error)
 	// LoadRoutes commits an update, which may be larger than a log entry.
 	LoadRoutes(ctx context.Context, u routing.Update, condition fsm.Condition) (fsm.Result, error)
 }

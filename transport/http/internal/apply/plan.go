@@ -18,6 +18,7 @@ import (
 	"floe/topics/subject"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/diff"
+	"floe/transport/http/internal/imported"
 	"floe/transport/http/internal/plan"
 )
 
@@ -59,6 +60,7 @@ type applyPlan struct {
 	remote       func(cluster, topic string) (topics.Remote, error)
 	recreated    map[uint64]*topics.Remote // see recreatedTargets
 	connected    func() map[string]bool    // see Observer
+	imports      imported.Keeper
 
 	peers     map[string]fsm.Peer // the clusters that it registers
 	destroyed map[string]bool     // topics
@@ -159,13 +161,17 @@ func (p *applyPlan) checkEmpty(empty []*inputFile) error {
 }
 
 // verify tries the ops, and divides them into steps.
-func (p *applyPlan) verify() error {
+func (p *applyPlan) verify(ctx context.Context) error {
 	ops := p.withRoutes(slices.Concat(p.groups...))
 	err := p.all.Permits(p.permissions, fsm.Batch{Ops: ops})
 	if err != nil {
 		return err
 	}
-	if p.Simulation, err = Simulate(p.all, ops); err != nil {
+	extended, err := p.imports.Extend(ctx, p.all, fsm.Batch{Ops: ops})
+	if err != nil {
+		return err
+	}
+	if p.Simulation, err = Simulate(p.all, extended.(fsm.Batch).Ops); err != nil {
 		return err
 	}
 	if p.after.Routes.Loaded.Digest() == p.all.Routes.Loaded.Digest() {
