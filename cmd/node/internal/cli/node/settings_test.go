@@ -2,12 +2,31 @@ package node
 
 import (
 	"fmt"
+	"net"
 	"testing"
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest"
 	"floe/scripts/suite/ice"
+	"floe/transport/ice/proto"
 )
+
+// silentSubscriber returns a proxy with the identity "nobody". A connection to it hangs in Ice's handshake until hangUp is
+// called, and then fails.
+func silentSubscriber(t *testing.T) (_ proto.Proxy, hangUp func()) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+
+	p, err := proto.ParseProxy(fmt.Sprintf("nobody:tcp -h 127.0.0.1 -p %d", l.Addr().(*net.TCPAddr).Port))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p, func() { l.Close() }
+}
 
 // floe settings takes effect immediately: a queue over the new limit drops the excess, and a log over the new threshold
 // triggers a snapshot.
@@ -23,16 +42,26 @@ func TestSettingsTakeEffect(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	subscribe(t, c, "A", unreachableSubscriber(t))
+	subscriber, hangUp := silentSubscriber(t)
+	subscribe(t, c, "A", subscriber)
 	publishBatch(t, at, publisher(t, c, "A").Identity, 100)
 	queued := func() float64 {
 		return scrapeNode(t, address).Of("floe_subscriber_queued", "topic", "A", "subscriber", "nobody")
 	}
 	clitest.WaitFor(t, func() bool { return queued() == 100 })
 	clitest.MustRun(t, address, "settings", "queue-events", "30")
-	if got := queued(); got != 30 {
-		t.Errorf("queued events = %v, want 30", got)
+	// As in IceStorm, the limit spares the five events that await the first connection, until that has failed.
+	if got := queued(); got != 35 {
+		t.Errorf("queued events while connecting = %v, want 35", got)
 	}
+	hangUp()
+	clitest.WaitFor(t, func() bool {
+		return scrapeNode(t, address).Of("floe_subscriber_state", "topic", "A", "subscriber", "nobody", "state", "retrying") == 1
+	})
+	if got := queued(); got != 30 {
+		t.Errorf("queued events after the failure = %v, want 30", got)
+	}
+
 	publishBatch(t, at, publisher(t, c, "A").Identity, 100)
 	clitest.WaitFor(t, func() bool {
 		now := scrapeNode(t, address)
