@@ -30,6 +30,7 @@ const (
 	Expiring  Code = "expiring"
 	Insecure  Code = "insecure"
 	Advice    Code = "advice"
+	Denied    Code = "denied"
 )
 
 // Entry describes a code.
@@ -72,9 +73,9 @@ var table = []Entry{
 	},
 	{
 		Code:    DeliveryStuck,
-		Meaning: "A link is down, a durable subscriber or queue group keeps failing on one event, a subscriber waits for the Ice locator, the node reaches few of its subscribers, or a copy in standby holds events.",
+		Meaning: "A link is down, a durable subscriber or queue group keeps failing on one event, all workers of a queue group are refused for their role, a subscriber waits for the Ice locator, the node reaches few of its subscribers, or a copy in standby holds events.",
 		Risk:    "Events wait, and are dropped or refused once the spool is full.",
-		Remedy:  "Run `floe status`. Repair the far side, subscriber or network that it names.",
+		Remedy:  "Run `floe status`. Repair the far side, subscriber or network that it names, or give the worker the role `publish`.",
 	},
 	{
 		Code:    EventsFailed,
@@ -157,6 +158,13 @@ var table = []Entry{
 		Meaning: "A client's certificate or token is due for renewal.",
 		Risk:    "The client will be refused, and its Ice subscriptions can end.",
 		Remedy:  "Run `floe status`. Give the client that it names a new certificate or token.",
+	},
+	{
+		Code:    Denied,
+		Warning: true,
+		Meaning: "A NATS subscription lacks its grant, or a client is refused for its role as a worker of a queue group that has others.",
+		Risk:    "That client gets none of those events.",
+		Remedy:  "Run `floe status`. Stop the client that it names, or give it the grant or the role `publish`.",
 	},
 	{
 		Code:    Insecure,

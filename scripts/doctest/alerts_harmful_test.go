@@ -37,7 +37,7 @@ func TestPrometheusAlertsOnEachHarmUntilItsRemedy(t *testing.T) {
 		"recreated target":  linkTargetIsRecreated,
 		"denied publisher":  grantOmitsPublishersTopic,
 		"removed group":     onlyGroupIsRemoved,
-		"wrong token":       publisherHasWorkersToken,
+		"wrong token":       publisherHasReadersToken,
 		"crash loop":        nodeKeepsCrashing,
 		"evicted node":      nodeAndItsTargetVanish,
 		"slow reader":       natsReaderFallsBehind,

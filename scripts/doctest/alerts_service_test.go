@@ -21,7 +21,7 @@ import (
 )
 
 // monitoredService is a monitored site with the service of durable.md: receipts, the group billing, and a worker at the
-// first node whose token has the role read. All but HTTP uses TLS.
+// first node whose token may only subscribe. All but HTTP uses TLS.
 type monitoredService struct {
 	*monitoredSite
 	certs                  string
@@ -51,7 +51,7 @@ func startMonitoredService(t *testing.T, nodes int) *monitoredService {
 	s.makeDurable("--receipts", "--yes")
 	s.first.Must("group", "add", "orders", "billing", "--yes")
 	s.shopToken = strings.TrimSpace(s.first.Must("token", "add", "shop", "--publish", "orders"))
-	s.workerToken = strings.TrimSpace(s.first.Must("token", "add", "worker", "--subscribe", "orders"))
+	s.workerToken = strings.TrimSpace(s.first.Must("token", "add", "worker", "--role", "publish", "--subscribe", "orders"))
 	s.WaitSame()
 	_, err := s.connect(s.first, s.workerToken).QueueSubscribe("orders", "billing", func(m *nats.Msg) {
 		s.done.Store(string(m.Data), true)
@@ -143,11 +143,11 @@ func onlyGroupIsRemoved(t *testing.T) {
 	s.awaitRecovery()
 }
 
-func publisherHasWorkersToken(t *testing.T) {
+func publisherHasReadersToken(t *testing.T) {
 	s := startMonitoredService(t, 1)
-	conn := s.connect(s.first, s.workerToken)
+	conn := s.connect(s.first, strings.TrimSpace(s.first.Must("token", "add", "viewer", "--subscribe", "orders")))
 	stop := s.repeat(func() error { return conn.Publish("orders", nil) }, nil)
-	s.first.WaitLog("token:worker permission=publish on=orders")
+	s.first.WaitLog("token:viewer permission=publish on=orders")
 	s.first.WaitLog("it has the role read")
 	s.awaitAlert(`alertname="FloePublishesDenied"`)
 	stop()

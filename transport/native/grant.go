@@ -28,6 +28,9 @@ func (g *guard) maySubscribe(pattern string) bool {
 	return g == nil || g.needsPrivateRoute(pattern) || len(g.permissions.Narrow(access.Subscribe, pattern)) > 0
 }
 
+// MaySubscribe reports whether the client's grant lets a subscription receive anything.
+func (c *Client) MaySubscribe(pattern string) bool { return c.guard.Load().maySubscribe(pattern) }
+
 // Limit applies a grant to the client and its subscriptions; nil lifts the limits. It returns the patterns of the
 // subscriptions that can no longer receive anything, each followed by a space and its queue group if it has one. They
 // stay, and resume if a later grant permits them.
@@ -95,6 +98,9 @@ func (s *subscription) hasPrivateRoute() bool {
 
 // announced yields the patterns under which other nodes know an index entry. Native.mu must be held.
 func (s *subscription) announced(yield func(pattern) bool) {
+	if s.isReader() && !yield(pattern{s.Pattern, s.group}.readers()) { // a member has no parts
+		return
+	}
 	if s.parts == nil {
 		yield(pattern{s.Pattern, s.group})
 	}

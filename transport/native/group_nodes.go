@@ -20,7 +20,7 @@ type workerNodes struct {
 	loads map[string]*workload // by node id, or "" for this node
 }
 
-// find lists, in random order, the nodes of those subscriptions that are members of the group. Nodes behind a stalled stream
+// find lists, in random order, the nodes of those subscriptions that are workers of the group. Nodes behind a stalled stream
 // count only if there is no other.
 func (all *workerNodes) find(n *Native, matches []*subscription, group string) {
 	all.list = all.list[:0]
@@ -36,13 +36,18 @@ func (all *workerNodes) find(n *Native, matches []*subscription, group string) {
 }
 
 func (all *workerNodes) add(n *Native, member *subscription) {
+	workers := member.workers()
+	if workers == 0 {
+		return
+	}
+
 	via := member.outlet
 	if i := slices.IndexFunc(all.list, func(at workerNode) bool { return at.via == via }); i >= 0 {
-		all.list[i].members += member.weight.Load()
+		all.list[i].members += workers
 		return
 	}
 	if answers, stalled := n.pathTo(via); answers {
-		all.list = append(all.list, workerNode{via: via, members: member.weight.Load(), stalled: stalled, load: all.loadOf(via)})
+		all.list = append(all.list, workerNode{via: via, members: workers, stalled: stalled, load: all.loadOf(via)})
 	}
 }
 

@@ -222,7 +222,7 @@ func (c *Client) EndAnswers() {
 func (s *subscription) worker() *subscription { return cmp.Or(s.parent, s) }
 
 // leastBusy returns the route to the local member of a group that has the lowest rank, or nil. It chooses among equals at
-// random, and leaves out those that have refused.
+// random, and leaves out the readers and those that have refused.
 func leastBusy(matches []*subscription, group []byte, refused []*subscription, isRepeat bool, now int64) (best *subscription) {
 	var least rank
 	var equals int64
@@ -232,6 +232,9 @@ func leastBusy(matches []*subscription, group []byte, refused []*subscription, i
 		}
 		entry.members.mu.RLock()
 		for _, s := range entry.members.list {
+			if s.isReader() {
+				continue
+			}
 			own := s.worker().work.rank(isRepeat, 1, now)
 			if best != nil && own.compare(least) > 0 || slices.Contains(refused, s) {
 				continue
@@ -290,11 +293,12 @@ func (r *router) receiveEvent(m *Msg) error {
 	return r.giveWorker(m, bundle)
 }
 
-// Workers counts the members of a queue group that subscribe to a topic, on all nodes that this one hears from.
+// Workers counts the members of a queue group that subscribe to a topic, on all nodes that this one hears from. It leaves
+// out those whose role keeps them from being workers.
 func (n *Native) Workers(topic, group string) (count int) {
 	for _, s := range n.subjects.Match(nil, subject.Append(nil, topic)) {
 		if s.group == group && !s.isStalled() {
-			count += int(s.weight.Load())
+			count += int(s.workers())
 		}
 	}
 	return count

@@ -98,6 +98,7 @@ type Native struct {
 	origin         string // see originOf
 	attempts       attempts
 	waitingSenders waitingSenders
+	declared       declaredGroups
 	// subjects indexes the subscriptions by subject, both local and remote.
 	subjects subject.Index[*subscription]
 	bundles  atomic.Pointer[bundleLimit]

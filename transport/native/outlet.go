@@ -28,12 +28,15 @@ type outlet struct {
 	reported bool // see abandonAtStop
 	// patterns holds that node's subscriptions by subject. Only the stream's reader uses it.
 	patterns map[pattern]*subscription
+	// readers counts the readers among those, likewise.
+	readers map[pattern]int64
 }
 
 // Serve serves a stream that another node opened: it reads that node's interest and sends the matching events. It
 // returns when the stream closes.
 func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 	o := &outlet{sender: sender{stream: s, acks: make(chan uint64, 1)}, node: node, patterns: map[pattern]*subscription{}}
+	o.readers = map[pattern]int64{}
 	o.stall.stream = s
 	n.mu.Lock()
 	n.abandonOutlets(node)

@@ -102,7 +102,7 @@ var errPattern = fmt.Errorf("%w: invalid pattern", errFrame)
 func (n *Native) applyPatterns(o *outlet, b []byte) error {
 	return readPatterns(b, func(p pattern, count int64) error {
 		// New patterns may arrive before the removal of those that they replace, and each may have a private route.
-		if len(o.patterns) > 4*maxNodeSubscriptions {
+		if max(len(o.patterns), len(o.readers)) > 4*maxNodeSubscriptions {
 			return errPattern
 		}
 		n.setPattern(o, p, count)
@@ -134,12 +134,19 @@ func readPatterns(b []byte, apply func(p pattern, number int64) error) error {
 }
 
 func (n *Native) setPattern(o *outlet, p pattern, count int64) {
+	if members, ok := p.cutReaders(); ok {
+		o.setReaders(members, count)
+		n.waitingSenders.retry(p.group)
+		return
+	}
+
 	s := o.patterns[p]
 	switch {
 	case s == nil && count > 0:
 		s = newSubscription(p)
 		s.outlet, o.patterns[p] = o, s
 		s.weight.Store(count)
+		s.readers.Store(o.readers[p])
 		n.subjects.Add(&s.Entry)
 	case count > 0:
 		s.weight.Store(count)

@@ -36,6 +36,7 @@ type subscription struct {
 	outlet  *outlet
 	members *members
 	weight  atomic.Int64 // number of queue group members that it represents; at least 1
+	readers atomic.Int64 // how many of another node's members are readers; see group_readers.go
 	work    workload     // if it is a worker; see group_worker.go
 	// behind is set while the subscribers on the outlet's node are reported to be behind.
 	behind atomic.Pointer[remotePressure]

@@ -8,8 +8,12 @@ type workerAnswer struct {
 	reply            []byte // empty unless the worker waits for a response, as with AckSync
 }
 
-// answer takes a worker's answer. That needs no role and no grant.
+// answer takes a worker's answer. That needs a worker's role, but no grant.
 func (c *conn) answer(op *operation) {
+	if !c.checkRole(op.subject) {
+		return
+	}
+
 	a := workerAnswer{subject: op.subject, payload: op.msg.Data[op.msg.Header:]}
 	c.acknowledge()
 	if len(op.msg.Reply) > 0 {

@@ -53,9 +53,11 @@ func (c *conn) authorize() protocolError {
 		return errRevoked
 	}
 	c.about.Principal = d.Client.Name
+	c.client.SetReadOnly(!c.mayPublish.Load())
 	for _, silenced := range c.client.Limit(d.Permissions) {
 		c.out.addUrgent(suspensionNotice(silenced))
 	}
+	c.announceWithheld()
 	return ""
 }
 

@@ -66,6 +66,10 @@ type conn struct {
 	updates  bool          // the client accepts asynchronous INFO updates
 	info     string        // the last INFO line sent
 	ended    bool
+	// refused has the ids of the SUBs that were denied. Only the reader changes it, and may read it without mu.
+	refused map[clients.Subscription]string
+	// toldWithheld has the subscriptions of which the client knows that they cannot be workers.
+	toldWithheld map[clients.Subscription]bool
 	// The ping timer also limits the wait for credentials.
 	ping, closer, lingering *time.Timer
 }
@@ -73,6 +77,7 @@ type conn struct {
 func newConn(s *Server, id uint64, tcp, nc net.Conn, name string) *conn {
 	c := &conn{server: s, id: id, tcp: tcp, options: defaultOptions, written: make(chan struct{}), unwatch: func() {}}
 	c.about = clients.Info{Address: tcp.RemoteAddr().String(), Since: time.Now()}
+	c.toldWithheld = map[clients.Subscription]bool{}
 	c.client = s.config.Native.Connect(name, &c.out)
 	c.in = nc
 	c.out = output{nc: nc, uncopied: uncopiedTLS, client: c.client, timeout: s.config.SendTimeout, ended: c.outputEnded}

@@ -9,6 +9,7 @@ import (
 
 	"floe/fsm"
 	"floe/topics/access"
+	"floe/transport/clients"
 	"floe/transport/native"
 )
 
@@ -62,6 +63,7 @@ func (c *conn) execute(op *operation) error {
 		c.subscribe(op)
 	case verbUnsub:
 		c.client.Unsubscribe(string(op.id), uint64(op.after))
+		c.forgetRefused(op.id)
 		c.acknowledge()
 	case verbPing:
 		return c.answerPing()
@@ -131,11 +133,18 @@ func (c *conn) pong() {
 }
 
 func (c *conn) subscribe(op *operation) {
-	switch err := c.client.Subscribe(string(op.id), string(op.subject), string(op.group)); {
+	id, sub := string(op.id), clients.Subscription{Pattern: string(op.subject), Group: string(op.group)}
+	if native.LiteralSubject(sub.Pattern) && len(c.client.WithheldTopics(sub.Pattern, sub.Group)) > 0 {
+		c.refuseWorker(id, sub)
+		return
+	}
+
+	switch err := c.client.Subscribe(id, sub.Pattern, sub.Group); {
 	case err == nil:
 		c.acknowledge()
+		c.noteSubscribed(sub)
 	case errors.As(err, new(*access.Denial)):
-		c.deny(err, subscriptionViolation(string(op.subject), string(op.group)))
+		c.refuseSubscription(id, sub, err, subscriptionViolation(sub.Pattern, sub.Group))
 	case errors.Is(err, native.ErrInvalidSubject):
 		c.reply(errSubject.line())
 	default:

@@ -39,8 +39,7 @@ func (c *conn) checkReply(reply []byte) (replyTo []byte, ok bool) {
 
 // checkDestination is the part of checkPublish that concerns the message's own subject.
 func (c *conn) checkDestination(subject []byte) (to []byte, ok bool) {
-	if !c.mayPublish.Load() {
-		c.deny(c.roleDenial(string(subject)), roleViolation(string(subject)))
+	if !c.checkRole(subject) {
 		return nil, false
 	}
 	// An answer to a request starts with an underscore, and may have to be translated.
@@ -53,6 +52,15 @@ func (c *conn) checkDestination(subject []byte) (to []byte, ok bool) {
 		return nil, false
 	}
 	return to, true
+}
+
+// checkRole replies with an error and returns false if the client's role may not publish.
+func (c *conn) checkRole(subject []byte) bool {
+	if !c.mayPublish.Load() {
+		c.deny(c.roleDenial(string(subject)), roleViolation(string(subject)))
+		return false
+	}
+	return true
 }
 
 // roleDenial is the error to report for a client whose role may not publish.
@@ -79,13 +87,18 @@ func subscriptionViolation(pattern, group string) string {
 	return violation(fmt.Sprintf("Subscription to %q using queue", pattern), group)
 }
 
-// suspensionNotice announces that a subscription receives nothing for now. Its name must not be in quotes: nats.js would
+// suspensionNotice announces that a subscription receives nothing for now.
+func suspensionNotice(subscription string) string {
+	return subscriptionNotice(subscription, "suspended until a grant permits it")
+}
+
+// subscriptionNotice is the violation of a subscription that stays. Its name must not be in quotes: nats.js would
 // forget the subscription without an UNSUB, and discard its messages once it resumes. With another beginning than
 // "Permissions Violation", nats.go would close the connection permanently.
-func suspensionNotice(subscription string) string {
+func subscriptionNotice(subscription, reason string) string {
 	quoted := strconv.Quote(subscription)
 	escaped := quoted[1 : len(quoted)-1]
-	return protocolError("Permissions Violation for Subscription to " + escaped + ": suspended until a grant permits it").line()
+	return protocolError("Permissions Violation for Subscription to " + escaped + ": " + reason).line()
 }
 
 // violation returns the -ERR line for a denied operation, in nats-server's words. Clients keep the connection.

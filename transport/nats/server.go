@@ -123,6 +123,7 @@ func (s *Server) Stats() socket.GateStats { return s.gate.Stats() }
 func (s *Server) Serve(l net.Listener) error {
 	context.AfterFunc(s.stopping, func() { _ = l.Close() })
 	s.start(s.watchState)
+	s.start(s.watchGroups)
 	s.start(s.watchStanding)
 	return s.gate.Serve(s.stopping.Done(), l.Accept, func(nc net.Conn) {
 		release := func() {

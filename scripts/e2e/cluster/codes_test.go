@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/nats-io/nats.go"
+
 	"floe/cluster/finding"
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
@@ -130,6 +132,17 @@ var codeCauses = map[finding.Code]func(*testing.T, *floetest.Node) (remedy func(
 		n.Must("access", "default", "deny", "--token-file", root)
 		n.Must("token", "add", "brief", "--ttl", "2s", "--token-file", root)
 		return func() { n.Must("token", "remove", "brief", "--token-file", root) }
+	},
+	finding.Denied: func(t *testing.T, n *floetest.Node) func() {
+		restartWithFlags(t, n, "--nats", ":4222")
+		conn, err := nats.Connect(n.IP + ":4222")
+		noError(t, err)
+		t.Cleanup(conn.Close)
+		_, err = conn.SubscribeSync("A")
+		noError(t, err)
+		noError(t, conn.Flush())
+		n.Must("access", "grant", n.IP+"/8", "--publish", "A")
+		return conn.Close
 	},
 	finding.Advice: func(t *testing.T, n *floetest.Node) func() {
 		dir := filepath.Join(n.Dir, "backup-before-restore-1")

@@ -47,7 +47,7 @@ func startGroupSiteWith(t *testing.T, flags []string, topics ...string) *groupSi
 	for _, n := range s.Nodes {
 		n.TokenFile = root
 	}
-	s.workerToken = strings.TrimSpace(first.Must("token", "add", "worker", "--subscribe", "orders.>"))
+	s.workerToken = strings.TrimSpace(first.Must("token", "add", "worker", "--role", "publish", "--subscribe", "orders.>"))
 	s.shopToken = strings.TrimSpace(first.Must("token", "add", "shop", "--publish", "orders.>"))
 	first.Must("policy", "set", "orders.>", "--durable", "--retry", "1h")
 	first.Must(append([]string{"create"}, topics...)...)

@@ -32,6 +32,7 @@ func (n *Node) makeStatus() error {
 	s.add("the linked clusters", finding.DeliveryStuck, n.federation.Problems)
 	s.add("the streams between nodes", finding.Node, n.native.Problems)
 	s.add("the broken streams between nodes", finding.EventsLost, n.native.Losses)
+	s.addMixed("the NATS subscriptions", n.nats.Findings)
 	s.add("the node's condition", finding.Node, n.standing.problems)
 	s.add("the events from before the start", finding.EventsLost, n.heldDrops.problems)
 	s.add("the events of former members", finding.EventsStranded, n.handover.Problems)

@@ -1,0 +1,161 @@
+package nats
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"floe/cluster/finding"
+	"floe/fsm"
+	"floe/topics/access"
+	"floe/transport/clients"
+)
+
+// The status has at most maxFindings lines of each kind, and names at most maxNamed clients in each.
+const (
+	maxFindings = 10
+	maxNamed    = 3
+)
+
+// restriction is a subscription that a grant or a role may keep from its messages. Clients with the same restriction,
+// such as the replicas of a program, share one line of the status.
+type restriction struct {
+	clients.Subscription
+	principal string
+	role      fsm.Role
+	// refused is set if the SUB failed, so that the subscription cannot resume.
+	refused bool
+}
+
+// restrictions returns the client's restrictions, each once.
+func (c *conn) restrictions() map[restriction]bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	existing := c.client.Restricted()
+	if !c.admitted || len(existing)+len(c.refused) == 0 {
+		return nil
+	}
+
+	d := c.applied.Load()
+	principal := d.Client.Name
+	if principal == "" && d.Permissions != nil {
+		principal = d.Permissions.Grant().Who
+	}
+
+	all := map[restriction]bool{}
+	for _, sub := range existing {
+		all[restriction{Subscription: sub, principal: principal, role: d.Role}] = true
+	}
+	for sub := range c.refused {
+		all[restriction{Subscription: sub, principal: principal, role: d.Role, refused: true}] = true
+	}
+	return all
+}
+
+// Findings reports the subscriptions that lack a grant, and the workers that lack the role. Those are warnings, because
+// they harm only a client that is not entitled. It is a problem if that leaves a durable queue group without a worker.
+func (s *Server) Findings() finding.List {
+	affected := map[restriction][]*conn{}
+	for c := range s.open() {
+		for r := range c.restrictions() {
+			affected[r] = append(affected[r], c)
+		}
+	}
+
+	var stuck, spare, denied finding.List
+	for r, conns := range affected {
+		if !conns[0].client.MaySubscribe(r.Pattern) {
+			denied.Add(finding.Denied, r.describeDenied(s.nameClients(conns)))
+			continue
+		}
+
+		withheld := conns[0].client.WithheldTopics(r.Pattern, r.Group)
+		unserved := slices.DeleteFunc(slices.Clone(withheld), func(topic string) bool {
+			return s.config.Native.Workers(topic, r.Group) > 0
+		})
+		switch {
+		case len(unserved) > 0:
+			stuck = append(stuck, r.workerFinding(finding.DeliveryStuck, s.nameClients(conns), unserved))
+		case len(withheld) > 0:
+			spare = append(spare, r.workerFinding(finding.Denied, s.nameClients(conns), withheld))
+		}
+	}
+	return slices.Concat(
+		shorten(stuck, "NATS subscriptions are refused for their role, and their queue groups have no worker"),
+		shorten(spare, "NATS subscriptions are refused as workers for their role"),
+		shorten(denied, "NATS subscriptions lack a grant"),
+	)
+}
+
+// nameClients names the oldest connections as floe clients does, and counts the others.
+func (s *Server) nameClients(conns []*conn) string {
+	slices.SortFunc(conns, func(a, b *conn) int { return cmp.Compare(a.id, b.id) })
+
+	var names []string
+	for _, c := range conns[:min(len(conns), maxNamed)] {
+		info := c.Info()
+		about := info.Address
+		if info.Name != "" {
+			about = fmt.Sprintf("%q at %s", info.Name, info.Address)
+		}
+		names = append(names, fmt.Sprintf("%s/%s (%s)", s.config.Node, c.ID(), about))
+	}
+
+	switch list := strings.Join(names, ", "); {
+	case len(conns) == 1:
+		return "NATS client " + list
+	case len(conns) > maxNamed:
+		return fmt.Sprintf("NATS clients %s and %d more", list, len(conns)-maxNamed)
+	default:
+		return "NATS clients " + list
+	}
+}
+
+func (r restriction) describeDenied(who string) string {
+	what := fmt.Sprintf("%.200q", r.Pattern)
+	if r.Group != "" {
+		what += fmt.Sprintf(" in queue group %.200q", r.Group)
+	}
+
+	state, next := "is suspended", ""
+	if r.refused {
+		state, next = "was refused", ", and let the client subscribe again"
+	}
+	return fmt.Sprintf("%s: the subscription to %s %s, because %s lacks the permission subscribe; "+
+		"stop the client, or repeat its grant with that permission (floe access grant %[4]s --subscribe PATTERN ...)%s",
+		who, what, state, r.principal, next)
+}
+
+// workerFinding describes the refusal of a worker for some topics, which have no other worker if the code is a problem.
+func (r restriction) workerFinding(code finding.Code, who string, topics []string) finding.Finding {
+	found := finding.Finding{Code: code, Topic: topics[0]}
+	where := fmt.Sprintf("topic %.200q", topics[0])
+	if len(topics) > 1 {
+		found.Topic = ""
+		where += fmt.Sprintf(" and %d more", len(topics)-1)
+	}
+
+	effect := "other workers get the events"
+	if !code.IsWarning() {
+		effect = "no other worker is there, so the events wait"
+	}
+
+	command := "floe token add NAME --role publish --subscribe PATTERN"
+	if access.IsCertificate(r.principal) {
+		command = "floe cert client --name NAME --role publish"
+	}
+
+	found.Text = fmt.Sprintf("%s: refused as a worker of queue group %q of %s, because %s has the role %s; %s; "+
+		"stop the client, or restart it with the role publish (%s)", who, r.Group, where, r.principal, r.role, effect, command)
+	return found
+}
+
+// shorten sorts findings of one code, and replaces all but the first maxFindings by their number.
+func shorten(found finding.List, what string) finding.List {
+	slices.SortFunc(found, func(a, b finding.Finding) int { return cmp.Compare(a.Text, b.Text) })
+	if more := len(found) - maxFindings; more > 1 {
+		return append(found[:maxFindings], finding.Finding{Code: found[0].Code, Text: fmt.Sprintf("%d more %s", more, what)})
+	}
+	return found
+}
