@@ -135,13 +135,15 @@ var codeCauses = map[finding.Code]func(*testing.T, *floetest.Node) (remedy func(
 	},
 	finding.Denied: func(t *testing.T, n *floetest.Node) func() {
 		restartWithFlags(t, n, "--nats", ":4222")
-		conn, err := nats.Connect(n.IP + ":4222")
+		n.TokenFile = harness.TempFile(t, n.Must("token", "add", "root", "--role", "cluster"))
+		token := strings.TrimSpace(n.Must("token", "add", "viewer", "--subscribe", "A"))
+		conn, err := nats.Connect(n.IP+":4222", nats.Token(token))
 		noError(t, err)
 		t.Cleanup(conn.Close)
 		_, err = conn.SubscribeSync("A")
 		noError(t, err)
 		noError(t, conn.Flush())
-		n.Must("access", "grant", n.IP+"/8", "--publish", "A")
+		n.Must("access", "grant", "token:viewer", "--subscribe", "B")
 		return conn.Close
 	},
 	finding.Advice: func(t *testing.T, n *floetest.Node) func() {
