@@ -141,8 +141,20 @@ func newHTTPServers(apiHandler, healthHandler http.Handler, config *tls.Config, 
 			MaxHeaderBytes:    maxHeader,
 		}, log)
 	}
+	if config != nil {
+		healthHandler = markTLS(healthHandler)
+	}
 	conns := listen.NewGate(MaxConns, listen.PerAddress, log, "listener", "http")
 	return httpServers{newServer(apiHandler, config), newServer(healthHandler, nil), conns, config != nil}
+}
+
+// markTLS tells the clients of the plaintext metrics listener that the API has TLS. A command that was given the wrong
+// port then keeps its token.
+func markTLS(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Floe-TLS", "true")
+		next.ServeHTTP(w, r)
+	})
 }
 
 func (s *httpServers) serveAPI(l net.Listener) error {

@@ -298,7 +298,7 @@ func (c *Client) Ready(ctx context.Context) error { return c.probe(ctx, "/readyz
 // ReadyForTraffic returns nil if the node at the first address accepts events and messages, and otherwise the reason.
 func (c *Client) ReadyForTraffic(ctx context.Context) error { return c.probe(ctx, "/readyz/traffic") }
 
-// probe queries a health endpoint, which responds in plain text.
+// probe queries a health endpoint, which needs no token and responds in plain text.
 func (c *Client) probe(ctx context.Context, path string) error {
 	if len(c.config.Addresses) == 0 {
 		return combineErrors(nil)

@@ -65,7 +65,8 @@ type Config struct {
 	// TLS configures HTTPS and makes it the default for addresses without a scheme. If it is nil, the default is HTTP,
 	// and https:// addresses are verified with the system's root CAs.
 	TLS *tls.Config
-	// Token, if not empty, is sent as a bearer token with each request.
+	// Token, if not empty, is sent as a bearer token. Before it goes to an address in plaintext, one request without it
+	// checks that the address does not expect TLS. The check is repeated after the address was unreachable.
 	Token string
 	// Timeout limits each call, including failover. If it is 0, DefaultTimeout is used.
 	Timeout time.Duration
@@ -105,6 +106,7 @@ type Client struct {
 	first                  *atomic.Int64 // index of the address at which calls start; shared with the copies that Plan makes
 	// stayUntil is the time until which events may go to a draining node first, or nil. It is shared like first.
 	stayUntil *atomic.Pointer[time.Time]
+	plaintext *plaintextHosts // shared like first
 }
 
 // New returns a client. Call Close to release its connections.
@@ -118,8 +120,10 @@ func New(config Config) *Client {
 		IdleConnTimeout:     30 * time.Second,
 		TLSClientConfig:     config.TLS,
 	}
-	return &Client{config: config, http: &http.Client{Transport: transport}, answerLimit: answerLimit, lineLimit: lineLimit,
-		first: new(atomic.Int64), stayUntil: new(atomic.Pointer[time.Time])}
+	c := &Client{config: config, answerLimit: answerLimit, lineLimit: lineLimit,
+		first: new(atomic.Int64), stayUntil: new(atomic.Pointer[time.Time]), plaintext: new(plaintextHosts)}
+	c.http = &http.Client{Transport: transport, CheckRedirect: c.checkRedirect}
+	return c
 }
 
 // Close closes idle connections.
@@ -232,17 +236,23 @@ func (c *Client) start(ctx context.Context, address string, r request) (*http.Re
 	if err != nil {
 		return nil, err
 	}
-	response, err := c.http.Do(req)
-	if !r.change && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
-		why := "it closed the connection without an answer"
-		if req.URL.Scheme == "https" {
-			why = noTLS
-		}
-		return nil, unreachable(address, why+"; "+wrongPortHint)
+	if err := c.addToken(address, req); err != nil {
+		return nil, err
 	}
+
+	response, err := c.exchange(address, r, req)
+	if errors.Is(err, errNoResponse) { // the node may return with TLS
+		c.plaintext.forget(req.URL.Host)
+	}
+	return response, err
+}
+
+// exchange sends req, which was built from r, and returns the response if its status is 2xx.
+func (c *Client) exchange(address string, r request, req *http.Request) (*http.Response, error) {
+	setTimeoutHeader(req)
+	response, err := c.http.Do(req)
 	if err != nil {
-		c.skipIfSilent(address, err)
-		return nil, transportError(address, r, err)
+		return nil, c.noResponse(address, r, req.URL, err)
 	}
 	if response.StatusCode/100 != 2 {
 		defer response.Body.Close()
@@ -259,6 +269,23 @@ func (c *Client) start(ctx context.Context, address string, r request) (*http.Re
 	return response, nil
 }
 
+// noResponse returns the error for a request to u that got no response, and skips the address if it was silent.
+func (c *Client) noResponse(address string, r request, u *url.URL, err error) error {
+	if refusal, ok := errors.AsType[*api.Error](err); ok { // of checkRedirect
+		return refusal
+	}
+	if !r.change && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
+		why := "it closed the connection without an answer"
+		if u.Scheme == "https" {
+			why = noTLS
+		}
+		return unreachable(address, why+"; "+wrongPortHint)
+	}
+	c.skipIfSilent(address, err)
+	return transportError(address, r, err)
+}
+
+// build returns the HTTP request for r, without the token.
 func (c *Client) build(ctx context.Context, address string, r request) (*http.Request, error) {
 	query := r.query
 	if c.config.Stale && !r.change && r.path != "/healthz" {
@@ -291,18 +318,19 @@ func (c *Client) build(ctx context.Context, address string, r request) (*http.Re
 	if size > 0 {
 		req.ContentLength = size
 	}
-	if c.config.Token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.config.Token)
-	}
 	if body != nil {
 		req.Header.Set("Content-Type", kind)
 		req.GetBody = nil // keeps net/http from resending the request
 	}
-	if deadline, ok := ctx.Deadline(); ok {
+	return req, nil
+}
+
+// setTimeoutHeader tells the node how much of the request's time is left.
+func setTimeoutHeader(req *http.Request) {
+	if deadline, ok := req.Context().Deadline(); ok {
 		req.Header.Set("Floe-Timeout",
 			strconv.FormatInt(max(1, min(time.Until(deadline), api.LongestTimeout).Milliseconds()), 10))
 	}
-	return req, nil
 }
 
 // SplitAddress splits an address into scheme and host. scheme is empty if the address has none.
@@ -361,16 +389,28 @@ func responseError(address string, r request, response *http.Response) error {
 		}
 		return e.Error
 	}
-	switch response.StatusCode {
-	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		// This is how a proxy reports a broken connection. It may have forwarded the request.
+	if isProxyFailure(response.StatusCode) { // it may have forwarded the request
 		return transportError(address, r, fmt.Errorf("a proxy answered %s", response.Status))
 	}
 	text := strings.TrimSpace(string(body[:min(len(body), 200)]))
-	if strings.Contains(text, "HTTP request to an HTTPS server") {
-		return unreachable(address, "it speaks TLS; give --tls-ca with the cluster's CA")
+	if response.StatusCode == http.StatusBadRequest && strings.Contains(text, "HTTPS") { // as Go's server and nginx word it
+		return unreachable(address, "it speaks TLS; "+useTLS(address))
 	}
 	return errorf(api.Internal, "%s answered %s: %s", address, response.Status, text)
+}
+
+// isProxyFailure reports whether status is how a proxy reports a broken connection.
+func isProxyFailure(status int) bool {
+	return status == http.StatusBadGateway || status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout
+}
+
+// useTLS tells how to reach an address with TLS instead of plaintext.
+func useTLS(address string) string {
+	const giveCA = "give --tls-ca with the cluster's CA"
+	if scheme, _ := SplitAddress(address); scheme != "" {
+		return giveCA + ", and write https:// before the address"
+	}
+	return giveCA
 }
 
 // noTLS is the hint for a listener that does not respond to a TLS handshake.

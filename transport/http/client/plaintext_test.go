@@ -1,0 +1,222 @@
+package client_test
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"floe/scripts/floetest/memnet"
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+)
+
+const secret = "floe-secret"
+
+// tappedClient returns a client with a token, and a flag that is set once the token is readable on a connection.
+func tappedClient(t *testing.T, config client.Config) (*client.Client, *atomic.Bool) {
+	config.Token = secret
+	c, exposed := client.New(config), new(atomic.Bool)
+	t.Cleanup(c.Close)
+	c.SetDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := memnet.For(t).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return tappedConn{conn, exposed}, nil
+	})
+	return c, exposed
+}
+
+type tappedConn struct {
+	net.Conn
+	exposed *atomic.Bool
+}
+
+func (c tappedConn) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte(secret)) {
+		c.exposed.Store(true)
+	}
+	return c.Conn.Write(b)
+}
+
+func serveWithTLS(t *testing.T, l net.Listener, f http.HandlerFunc) *httptest.Server {
+	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: f, ErrorLog: log.New(io.Discard, "", 0)}}
+	s.StartTLS()
+	t.Cleanup(s.Close)
+	return s
+}
+
+// serveEveryPath is like serve, but f also gets the health checks.
+func serveEveryPath(t *testing.T, f http.HandlerFunc) string {
+	return memnet.ServeHTTP(t, f).Listener.Addr().String()
+}
+
+func redirectTo(origin string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, origin+r.URL.RequestURI(), http.StatusTemporaryRedirect)
+	}
+}
+
+func TestNoCallSendsItsTokenInPlaintextToAServerThatExpectsTLS(t *testing.T) {
+	node := func(t *testing.T) string {
+		return serveWithTLS(t, memnet.Listen(t), answerAnything).Listener.Addr().String()
+	}
+	for _, test := range []struct {
+		name      string
+		addresses func(*testing.T) []string
+		wayOn     string
+	}{
+		{"node", func(t *testing.T) []string { return []string{node(t)} }, "it speaks TLS; give --tls-ca"},
+		{"scheme", func(t *testing.T) []string { return []string{"http://" + node(t)} }, "write https:// before the address"},
+		{"several", func(t *testing.T) []string { return []string{refused(t), node(t), node(t)} }, "give --tls-ca"},
+		{"nginx with TLS", func(t *testing.T) []string {
+			return []string{serveEveryPath(t, respond(400, "The plain HTTP request was sent to HTTPS port"))}
+		}, "give --tls-ca"},
+		{"proxy that redirects to TLS", func(t *testing.T) []string {
+			return []string{serveEveryPath(t, redirectTo("https://"+node(t)))}
+		}, "it redirects to TLS; give the address https://"},
+		{"proxy that cannot reach its node", func(t *testing.T) []string {
+			return []string{serveEveryPath(t, respond(502, ""))}
+		}, "a proxy answered 502"},
+	} {
+		memnet.Run(t, test.name, func(t *testing.T) {
+			c, exposed := tappedClient(t, client.Config{Addresses: test.addresses(t)})
+			for method := range reflect.TypeFor[*client.Client]().Methods() {
+				if method.Type.NumIn() < 2 || method.Type.In(1) != reflect.TypeFor[context.Context]() {
+					continue
+				}
+				callWithAnyArguments(t.Context(), reflect.ValueOf(c).Method(method.Index))
+				if exposed.Swap(false) {
+					t.Errorf("%s has sent the token", method.Name)
+				}
+			}
+
+			_, err := c.Join(t.Context(), []string{"n1"}, secret)
+			wantKind(t, err, api.Unreachable, test.wayOn)
+			if exposed.Load() {
+				t.Error("Join has sent the join token")
+			}
+		})
+	}
+}
+
+func TestRedirectFromTLSToPlaintextIsNotFollowedWithAToken(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		proxy := serveWithTLS(t, memnet.Listen(t), redirectTo("http://"+serve(t, answerAnything)))
+		trusting := proxy.Client().Transport.(*http.Transport).TLSClientConfig
+		c, exposed := tappedClient(t, client.Config{Addresses: []string{proxy.URL}, TLS: trusting})
+
+		_, err := c.Topics(t.Context())
+		wantKind(t, err, api.Unreachable, "which would expose the token")
+		if exposed.Load() {
+			t.Error("the token was sent in plaintext")
+		}
+	})
+}
+
+func TestPlaintextRedirectTakesNoTokenToANodeWithTLS(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		node := &watchedListener{Listener: memnet.Listen(t)}
+		serveWithTLS(t, node, answerAnything)
+		c, _ := tappedClient(t, client.Config{Addresses: []string{serve(t, redirectTo("http://"+node.Addr().String()))}})
+
+		_, err := c.Topics(t.Context())
+		wantKind(t, err, api.Unreachable, "it speaks TLS")
+		if node.gotToken.Load() {
+			t.Error("the node got the token in plaintext")
+		}
+	})
+}
+
+// watchedListener is a listener that notes whether the token arrives in plaintext.
+type watchedListener struct {
+	net.Listener
+	gotToken atomic.Bool
+}
+
+func (l *watchedListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return watchedConn{conn, &l.gotToken}, nil
+}
+
+type watchedConn struct {
+	net.Conn
+	gotToken *atomic.Bool
+}
+
+func (c watchedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if bytes.Contains(b[:n], []byte(secret)) {
+		c.gotToken.Store(true)
+	}
+	return n, err
+}
+
+func TestPlaintextServerGetsTheTokenAfterOneCheck(t *testing.T) {
+	for name, health := range map[string]http.HandlerFunc{
+		"node":                       respond(200, "ok"),
+		"proxy that hides the path":  respond(404, ""),
+		"proxy that wants the token": respond(401, ""),
+		"proxy with a login page":    redirectTo("https://login.invalid/start"),
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			var without, with atomic.Int64
+			address := serveEveryPath(t, func(w http.ResponseWriter, r *http.Request) {
+				if r.Header.Get("Authorization") != "Bearer "+secret {
+					without.Add(1)
+					health(w, r)
+					return
+				}
+				with.Add(1)
+				answerAnything(w, r)
+			})
+			c, _ := tappedClient(t, client.Config{Addresses: []string{address}})
+
+			var calls sync.WaitGroup
+			for range 8 {
+				calls.Go(func() {
+					if _, err := c.Topics(t.Context()); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			calls.Wait()
+			if without.Load() != 1 || with.Load() != 8 {
+				t.Errorf("%d requests without the token and %d with it, want 1 and 8", without.Load(), with.Load())
+			}
+		})
+	}
+}
+
+func TestNodeThatReturnsWithTLSGetsNoMoreTokens(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		plain := memnet.ServeHTTP(t, http.HandlerFunc(answerAnything))
+		address := plain.Listener.Addr().String()
+		c, exposed := tappedClient(t, client.Config{Addresses: []string{address}})
+		_, err := c.Topics(t.Context())
+		mustSucceed(t, err)
+
+		plain.Close()
+		_, err = c.Topics(t.Context())
+		wantKind(t, err, api.Unreachable, address)
+
+		serveWithTLS(t, memnet.ListenAt(t, address), answerAnything)
+		exposed.Store(false)
+		_, err = c.Topics(t.Context())
+		wantKind(t, err, api.Unreachable, "it speaks TLS")
+		if exposed.Load() {
+			t.Error("the token was sent in plaintext")
+		}
+	})
+}
