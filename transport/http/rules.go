@@ -2,12 +2,14 @@ package http
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 
 	"floe/topics/access"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
+	"floe/transport/standing"
 )
 
 // rule decides whether a caller with a grant may use an endpoint. It runs before the handler, and again whenever the
@@ -63,15 +65,33 @@ const hiddenProblem = "there are problems, which only a principal without a gran
 // field is hidden until it is added here.
 func (s *memberService) visibleStatus(ctx context.Context, r *http.Request) (api.Status, error) {
 	st, err := s.status(ctx, r)
-	p := permissionsIn(ctx)
-	if err != nil || p == nil {
+	if err != nil {
 		return st, err
 	}
+
+	p, now := permissionsIn(ctx), s.replica.standing.Now()
+	mayBeWithdrawn := now.Phase == standing.Former && accessOf(r).Client.Name != "" && !isFromThisMachine(r)
+	if p == nil && !mayBeWithdrawn {
+		return st, nil
+	}
+
+	out := reducedStatus(st)
+	if p != nil {
+		out.Topics = s.replica.visible.Count(s.replica.View(), p)
+	}
+	if mayBeWithdrawn {
+		out.Problems = []string{fmt.Sprintf("%v; run floe status on its machine for the details", now.Check(standing.Read))}
+	}
+	return out, nil
+}
+
+// reducedStatus returns the part of a status that names no topic.
+func reducedStatus(st api.Status) api.Status {
 	out := api.Status{
 		ClusterID: st.ClusterID, Node: st.Node, Leader: st.Leader, Term: st.Term, AppliedIndex: st.AppliedIndex,
 		Members: st.Members, Problems: hideProblems(st.Problems), Role: st.Role, CommitIndex: st.CommitIndex,
 		ContactAge: st.ContactAge, Version: st.Version, ClusterVersion: st.ClusterVersion, Instance: st.Instance,
-		Topics: s.replica.visible.Count(s.replica.View(), p), Listeners: st.Listeners, UptimeSeconds: st.UptimeSeconds,
+		Topics: st.Topics, Listeners: st.Listeners, UptimeSeconds: st.UptimeSeconds,
 		Warnings: []string{},
 	}
 	for _, n := range st.Nodes {
@@ -82,7 +102,7 @@ func (s *memberService) visibleStatus(ctx context.Context, r *http.Request) (api
 			Draining: n.Draining, Problems: hideProblems(n.Problems),
 		})
 	}
-	return out, nil
+	return out
 }
 
 func hideProblems(all []string) []string {

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -33,7 +34,7 @@ func (p *replica) admit(info *requestInfo) error {
 	if err := standing.Await(ctx, p.standing, kind); err != nil && ctx.Err() != nil {
 		return err
 	}
-	if err := p.check(standing.Inspection); err != nil {
+	if err := cmp.Or(p.check(standing.Inspection), p.checkFormer(info, kind)); err != nil {
 		return err
 	}
 	if d := info.session.Current(); d.Err == nil && p.check(standing.Read) != nil {
@@ -44,6 +45,22 @@ func (p *replica) admit(info *requestInfo) error {
 		denial.Elsewhere = true // without a leader the refusal stands, but another node may know the token
 	}
 	return err
+}
+
+// checkFormer refuses, on a former member, each request that is not about the node itself. Not every handler consults the
+// table: the lists of clients, counters and failed events do not read the state.
+func (p *replica) checkFormer(info *requestInfo, kind standing.Request) error {
+	now := p.standing.Now()
+	if now.Phase != standing.Former || info.endpoint.id == "getHandover" { // floe leave follows the hand-over there
+		return nil
+	}
+	if kind == standing.LocalRead && !stale(info.request) { // word the refusal as the handler would
+		kind = standing.Read
+		if t := info.endpoint.responseType; t == linesType || t == eventsType {
+			kind = standing.Stream
+		}
+	}
+	return now.Check(kind)
 }
 
 // check returns an error unless the node serves a kind of request now.

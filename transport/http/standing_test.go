@@ -71,7 +71,8 @@ func TestStreamsEndWhenTheirNodeIsRemoved(t *testing.T) {
 		{"/v1/events?topic=A", 5 * time.Second, 9, 9, 9 * time.Second},
 		{"/v1/watch?from=1", 5 * time.Second, 0, 1, 5 * time.Second},
 		{"/v1/watch?from=1", 0, 0, 0, 0},
-		{"/v1/watch?from=1&stale=1", 0, 0, 1, time.Minute},
+		{"/v1/watch?from=1&stale=1", 5 * time.Second, 0, 1, 5 * time.Second},
+		{"/v1/watch?from=1&stale=1", 0, 0, 0, 0},
 	} {
 		virtual.Test(t, func(t *testing.T) {
 			start := time.Now()

@@ -76,3 +76,40 @@ func TestStreamsMoveFromARemovedNodeToAMember(t *testing.T) {
 	}
 	wantExit(t, removed.Floe("watch", "--from", "1", "--timeout", "1s"), api.ExitUnreachable, "no longer a member")
 }
+
+// A removed node never hears that a token was removed after it.
+func TestRemovedNodeServesNoStateToAnOldToken(t *testing.T) {
+	t.Parallel()
+	member, removed := harness.StartWithNonVoter(t)
+	dir := t.TempDir()
+	root, old := filepath.Join(dir, "root.token"), filepath.Join(dir, "old.token")
+	member.Must("create", "secret")
+	member.Must("token", "add", "root", "--role", "cluster", "--out", root)
+	member.TokenFile, removed.TokenFile = root, old
+	member.Must("token", "add", "old", "--role", "cluster", "--out", old)
+	removed.Must("topics")
+
+	member.Must("remove", removed.ID)
+	member.Must("token", "remove", "old")
+	wantRefusals := func() {
+		t.Helper()
+		removed.WaitStatus("removed", func(s api.Status) bool { return s.Role == "removed" })
+		for _, command := range []string{"topics", "graph", "history", "token list", "backup " + filepath.Join(dir, "backup")} {
+			wantExit(t, removed.Floe(append(strings.Fields(command), "--stale")...), api.ExitUnreachable, "no longer a member", "floe join")
+		}
+		wantExit(t, removed.Floe("clients"), api.ExitUnreachable, "was removed from cluster", "floe join")
+		removed.Must("drain")
+		removed.Must("drain", "--undo")
+	}
+	wantRefusals()
+	removed.Stop()
+	removed.Start()
+	wantRefusals()
+
+	removed.Must("join", member.Peer(), "--join-token", strings.TrimSpace(member.Must("token", "join")))
+	removed.TokenFile = root
+	removed.WaitReady()
+	if got := topicNames(t, removed, "--stale"); !slices.Equal(got, []string{"secret"}) {
+		t.Errorf("topics after the join: %v", got)
+	}
+}
