@@ -236,7 +236,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "queue group {{ $labels.group }} of topic {{ $labels.topic }} has no worker, and its events wait at {{ $labels.instance }}"
+          summary: "{{ if $labels.topic }}queue group {{ $labels.group }} of topic {{ $labels.topic }}{{ else }}a queue group{{ end }} has no worker, and its events wait at {{ $labels.instance }}"
           description: "Its backlog grows, and publishes are refused when the spool is full. Start a worker, or run `floe group remove`. If `floe group list` shows a worker, its node is cut off from this one."
       - alert: FloeGroupSlow
         expr: floe_group_oldest_seconds > 30 unless floe_group_workers == 0

@@ -10,7 +10,7 @@ rule_files:
 
 scrape_configs:
   - job_name: floe
-    # Under `floe access default deny`, alerts fire without a token, but name no topic, subscriber or link. For the names, run
+    # With TLS or tokens, alerts fire without a token, but name no topic, subscriber, group or link. For the names, run
     # `floe token add prometheus --role read --publish '>' --out prometheus.token` and enable the next line.
     # authorization: {credentials_file: prometheus.token}
     static_configs:

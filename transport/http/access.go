@@ -66,15 +66,6 @@ func (a *accessControl) follow(r *http.Request, stream Stream, end func(error)) 
 // accessLost is the cause with which a stream ends when its caller has lost access.
 type accessLost struct{ error }
 
-// publicPermissions returns the caller's permissions at a public endpoint, where invalid credentials count as none.
-func (a *accessControl) publicPermissions(r *http.Request) *access.Permissions {
-	d := a.identify(r).Current()
-	if d.Err != nil {
-		d = a.Anonymous(nil, d.Client.Addr).Current()
-	}
-	return d.Permissions
-}
-
 // report passes err to Config.Denied if it is the denial of a grant.
 func (a *accessControl) report(r *http.Request, err error) {
 	if a.denied != nil && errors.As(err, new(*access.Denial)) {

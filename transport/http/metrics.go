@@ -1,6 +1,7 @@
 package http
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -14,8 +15,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
+	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
 // maxScrapes limits concurrent scrapes, because a scrape of many topics uses a few megabytes. Further scrapes get a 503
@@ -26,7 +29,7 @@ const maxScrapes = 4
 // process metrics in the Prometheus text format. Each server has its own registry, so that several nodes can run in one
 // process. A metric that fails to collect is logged and omitted. newMetrics panics if two collectors use the same
 // metric name.
-func newMetrics(extra []prometheus.Collector, callers *accessControl,
+func newMetrics(extra []prometheus.Collector, visibleTo func(*http.Request) *access.Permissions,
 	failures *errorCounter, log hclog.Logger) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -44,8 +47,35 @@ func newMetrics(extra []prometheus.Collector, callers *accessControl,
 			return
 		}
 		setWriteTimeout(w, bodyTimeout)
-		promhttp.HandlerFor(visibleMetrics{registry, callers.publicPermissions(r)}, options).ServeHTTP(w, r)
+		promhttp.HandlerFor(visibleMetrics{registry, visibleTo(r)}, options).ServeHTTP(w, r)
 	})
+}
+
+type metricsListenerKey struct{}
+
+// onMetricsListener marks a request that has arrived at the metrics listener.
+func onMetricsListener(r *http.Request) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), metricsListenerKey{}, true))
+}
+
+// noPermissions hides every topic.
+var noPermissions = new(access.Permissions)
+
+// scraperPermissions returns the permissions that decide which topics a scrape names. Anyone can reach the API listener,
+// so a scraper needs the role read there. The metrics listener admits only the addresses that the operator has listed,
+// which count as clients without credentials unless they present valid ones.
+func (rt *router) scraperPermissions(r *http.Request) *access.Permissions {
+	if rt.replica.check(standing.LocalRead) != nil { // its tokens and grants may have been withdrawn
+		return noPermissions
+	}
+	d := rt.access.identify(r).Current()
+	switch {
+	case d.Role.Includes(fsm.RoleRead):
+		return d.Permissions
+	case r.Context().Value(metricsListenerKey{}) != nil:
+		return rt.access.Anonymous(nil, d.Client.Addr).Current().Permissions
+	}
+	return noPermissions
 }
 
 // visibleMetrics omits the series that name a topic which the scraper may not see.
@@ -60,11 +90,15 @@ func (m visibleMetrics) Gather() ([]*dto.MetricFamily, error) {
 	if m.permissions == nil {
 		return families, err
 	}
+	oldest := m.oldestHiddenGroup(families)
 	for _, f := range families {
 		var nameless []*dto.Metric
-		if slices.Contains(alertGauges, f.GetName()) {
+		switch name := f.GetName(); {
+		case slices.Contains(alertGauges, name):
 			nameless = m.mergeHidden(f.Metric)
 			f.Metric = slices.DeleteFunc(f.Metric, isNameless)
+		case name == "floe_group_workers": // the alerts compare it with the merged age, so it must be the same group's
+			nameless = seriesOfGroup(f.Metric, oldest)
 		}
 		f.Metric = append(slices.DeleteFunc(f.Metric, m.hides), nameless...)
 	}
@@ -77,7 +111,7 @@ var alertGauges = []string{"floe_group_oldest_seconds", "floe_link_state", "floe
 func (m visibleMetrics) hides(s *dto.Metric) bool {
 	return slices.ContainsFunc(s.Label, func(l *dto.LabelPair) bool {
 		namesTopic := l.GetName() == "topic" || l.GetName() == "target"
-		return namesTopic && !m.permissions.Allows(access.See, l.GetValue())
+		return namesTopic && l.GetValue() != "" && !m.permissions.Allows(access.See, l.GetValue())
 	})
 }
 
@@ -100,6 +134,32 @@ func (m visibleMetrics) mergeHidden(series []*dto.Metric) (merged []*dto.Metric)
 	return merged
 }
 
+// oldestHiddenGroup returns the series of the hidden queue group whose events have waited longest, or nil.
+func (m visibleMetrics) oldestHiddenGroup(families []*dto.MetricFamily) (oldest *dto.Metric) {
+	for _, f := range families {
+		if f.GetName() != "floe_group_oldest_seconds" {
+			continue
+		}
+		for _, s := range f.Metric {
+			isOlder := oldest == nil || s.GetGauge().GetValue() > oldest.GetGauge().GetValue()
+			if m.hides(s) && isOlder {
+				oldest = s
+			}
+		}
+	}
+	return oldest
+}
+
+// seriesOfGroup returns a nameless copy of the series that has the topic and the group of other, which may be nil.
+func seriesOfGroup(series []*dto.Metric, other *dto.Metric) []*dto.Metric {
+	for _, s := range series {
+		if labelValue(s, "topic") == labelValue(other, "topic") && labelValue(s, "group") == labelValue(other, "group") {
+			return []*dto.Metric{{Label: withoutNames(s.Label), Gauge: s.Gauge}}
+		}
+	}
+	return nil
+}
+
 // isNameless reports whether a series stands for the receivers that have no series of their own.
 func isNameless(s *dto.Metric) bool { return labelValue(s, "topic") == "" }
 
@@ -115,7 +175,7 @@ func withoutNames(labels []*dto.LabelPair) []*dto.LabelPair {
 }
 
 func labelValue(s *dto.Metric, name string) string {
-	for _, l := range s.Label {
+	for _, l := range s.GetLabel() {
 		if l.GetName() == name {
 			return l.GetValue()
 		}

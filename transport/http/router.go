@@ -62,7 +62,7 @@ func (rt *router) healthHandler() http.Handler {
 	mux.HandleFunc("/", rt.notFound)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		httpguard.Served(r)
-		mux.ServeHTTP(w, r)
+		mux.ServeHTTP(w, onMetricsListener(r))
 	})
 }
 
@@ -100,10 +100,11 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 		return e.serve(rt.replica, w, r)
 	}
 	info := &requestInfo{control: rt.access, endpoint: e, request: r, session: rt.access.identify(r)}
-	if err := rt.replica.admit(info); err != nil {
+	err := rt.replica.admit(info)
+	rt.replica.markOutsider(w.Header())
+	if err != nil {
 		return err
 	}
-	rt.replica.markOutsider(w.Header())
 	if err := cmp.Or(e.checkQuery(r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 		_ = http.NewResponseController(w).SetReadDeadline(deadline) // httptest's recorder has no deadlines
 	}
 	r = r.WithContext(context.WithValue(r.Context(), requestInfoKey{}, info))
-	err := e.serve(rt.replica, w, r)
+	err = e.serve(rt.replica, w, r)
 	if e.audited {
 		rt.audit.Info("call", append([]any{"from", source(r), "call", e.pattern}, info.auditFields(err)...)...)
 	}

@@ -4,7 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,16 +19,24 @@ import (
 	"floe/scripts/floetest/fakecluster"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
-// readerGroup has the topics a and secret. The token "team" and httptest's client address may read a and west/>.
+// readerGroup is a rootGroup in which the token "team" and httptest's client address may read a and west/>.
 func readerGroup(t *testing.T) Group {
-	g, patterns := fakecluster.New(fsm.New(fsm.Config{})), []string{"a", "west/>"}
-	for _, op := range []fsm.Op{fsm.Init{ClusterID: "c", Version: fsm.Version6}, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "secret"},
-		fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root")}},
+	patterns := []string{"a", "west/>"}
+	return rootGroup(t,
 		fsm.SetToken{Token: fsm.Token{Name: "team", Role: fsm.RoleRead, Hash: fsm.HashToken("team")}},
 		fsm.SetGrant{Grant: access.Grant{Who: "token:team", Subscribe: patterns}},
-		fsm.SetGrant{Grant: access.Grant{Who: "192.0.2.0/24", Subscribe: patterns}}} {
+		fsm.SetGrant{Grant: access.Grant{Who: "192.0.2.0/24", Subscribe: patterns}})
+}
+
+// rootGroup has the topics a and secret, the administrator's token "root", and the result of further ops.
+func rootGroup(t *testing.T, ops ...fsm.Op) Group {
+	g := fakecluster.New(fsm.New(fsm.Config{}))
+	first := []fsm.Op{fsm.Init{ClusterID: "c", Version: fsm.Version6}, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "secret"},
+		fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root")}}}
+	for _, op := range append(first, ops...) {
 		if _, err := g.Commit(op); err != nil {
 			t.Fatal(err)
 		}
@@ -33,12 +45,16 @@ func readerGroup(t *testing.T) Group {
 }
 
 func bodyFor(s *Server, token, path string) string {
-	r, w := httptest.NewRequest("GET", path, nil), httptest.NewRecorder()
+	return responseFor(s.Handler(), token, httptest.NewRequest("GET", path, nil)).Body.String()
+}
+
+func responseFor(h http.Handler, token string, r *http.Request) *httptest.ResponseRecorder {
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	s.Handler().ServeHTTP(w, r)
-	return w.Body.String()
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, r)
+	return w
 }
 
 // troubledNodes has a status in which a principal with a grant may see all but the texts "secret".
@@ -70,6 +86,46 @@ func TestStatusUnderAGrantNamesNoTopic(t *testing.T) {
 	}
 }
 
+// formerMember returns the server of a removed node, which cannot know whether the token "root" still exists.
+func formerMember(t *testing.T) *Server {
+	removed := standing.Fixed{Phase: standing.Former, Node: "n1", Cause: errors.New("node n1 was removed")}
+	return New(Config{Group: rootGroup(t), Nodes: troubledNodes{}, Standing: removed})
+}
+
+func TestFormerMemberServesOnlyRequestsAboutItself(t *testing.T) {
+	s := formerMember(t)
+	for _, e := range s.router.endpoints {
+		if e.role == public || e.local || e.id == "join" || e.id == "getHandover" {
+			continue
+		}
+		method, path, _ := strings.Cut(e.pattern, " ")
+		for query, why := range map[string]string{"": "node n1 ", "?stale=1": "node n1 is no longer a member"} {
+			got := responseFor(s.Handler(), "root", httptest.NewRequest(method, path+query, nil))
+			if got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), why) {
+				t.Errorf("%s%s = %d %s, want 503 with %q", e.pattern, query, got.Code, got.Body, why)
+			}
+		}
+	}
+}
+
+func TestFormerMemberGivesItsCompleteStatusOnlyOnItsMachine(t *testing.T) {
+	s := formerMember(t)
+	statusFor := func(from string) string {
+		local := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP("192.0.2.9")})
+		r := httptest.NewRequestWithContext(local, "GET", "/v1/status", nil)
+		r.RemoteAddr = from
+		return responseFor(s.Handler(), "root", r).Body.String()
+	}
+
+	if got := statusFor("192.0.2.9:1"); !strings.Contains(got, "secret") {
+		t.Errorf("on its machine: %s", got)
+	}
+	got := statusFor("192.0.2.1:1")
+	if strings.Contains(got, "secret") || !strings.Contains(got, "node n1 was removed; run floe status on its machine") {
+		t.Errorf("on another machine: %s", got)
+	}
+}
+
 func TestTrafficUnderAGrantHasOnlyVisibleTopicsAndLinks(t *testing.T) {
 	links := []api.LinkTraffic{{To: "a"}, {To: "west/x", Remote: "floe west"}, {To: "west/local"}, {To: "east/x", Remote: "floe east"}}
 	a := api.TopicTraffic{Name: "a", Offered: 1, Delivered: 2, Dropped: 3, Queued: 4, Links: links}
@@ -93,10 +149,53 @@ func TestMetricsUnderAGrantNameOnlyVisibleTopics(t *testing.T) {
 		t.Errorf("%d families, want no empty ones", len(families))
 	}
 	s := New(Config{Group: readerGroup(t), Nodes: stubNodes{}, Collectors: gauges})
-	for _, token := range []string{"root", "team", "", "wrong"} {
+	for _, token := range []string{"root", "team"} {
 		got := bodyFor(s, token, "/metrics")
 		if !strings.Contains(got, "shown{") || !strings.Contains(got, "other{") || strings.Contains(got, "secret") != (token == "root") {
 			t.Errorf("with the token %q:\n%s", token, got)
+		}
+	}
+}
+
+func TestMetricsNameTopicsOnlyToScrapersThatMaySeeThem(t *testing.T) {
+	events := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "events"}, []string{"topic"})
+	for _, topic := range []string{"a", "secret", ""} {
+		events.WithLabelValues(topic).Set(1)
+	}
+	withoutGrants := rootGroup(t)
+	all, granted, none := []string{"", "a", "secret"}, []string{"", "a"}, []string{""}
+
+	for _, test := range []struct {
+		name             string
+		config           Config
+		token            string
+		onAPI, onMetrics []string
+	}{
+		{"no authentication", Config{Group: readOnlyGroup()}, "", all, all},
+		{"TLS", Config{Group: readOnlyGroup(), TLS: new(tls.Config)}, "", none, all},
+		{"no token", Config{Group: withoutGrants}, "", none, all},
+		{"wrong token", Config{Group: withoutGrants}, "wrong", none, all},
+		{"token", Config{Group: withoutGrants}, "root", all, all},
+		{"token with a grant", Config{Group: readerGroup(t)}, "team", granted, granted},
+		{"address with a grant", Config{Group: readerGroup(t)}, "", none, granted},
+		{"address with a grant, wrong token", Config{Group: readerGroup(t)}, "wrong", none, granted},
+		{"former member", Config{Group: withoutGrants, Standing: standing.Fixed{Phase: standing.Former}}, "root", none, none},
+		{"outdated member", Config{Group: withoutGrants, Standing: standing.Fixed{Phase: standing.Outdated}}, "root", none, none},
+	} {
+		test.config.Nodes, test.config.Collectors = stubNodes{}, []prometheus.Collector{events}
+		s := New(test.config)
+		named := func(listener http.Handler) (topics []string) {
+			body := responseFor(listener, test.token, httptest.NewRequest("GET", "/metrics", nil)).Body.String()
+			for _, match := range regexp.MustCompile(`events\{topic="(.*)"\}`).FindAllStringSubmatch(body, -1) {
+				topics = append(topics, match[1])
+			}
+			return topics
+		}
+		if diff := cmp.Diff(test.onAPI, named(s.Handler())); diff != "" {
+			t.Errorf("%s, on the API listener (-want +got):\n%s", test.name, diff)
+		}
+		if diff := cmp.Diff(test.onMetrics, named(s.router.healthHandler())); diff != "" {
+			t.Errorf("%s, on the metrics listener (-want +got):\n%s", test.name, diff)
 		}
 	}
 }
@@ -116,7 +215,15 @@ func TestHiddenSeriesThatAlertsReadRemainWithoutNames(t *testing.T) {
 	ages.WithLabelValues("secret", "s2").Set(15)
 	links := gauge("floe_link_state", "topic", "target", "state")
 	links.WithLabelValues("a", "east/secret", "retrying").Set(1)
-	s := New(Config{Group: readerGroup(t), Nodes: stubNodes{}, Collectors: []prometheus.Collector{states, ages, links}})
+	waits, workers := gauge("floe_group_oldest_seconds", "topic", "group"), gauge("floe_group_workers", "topic", "group")
+	for _, g := range []struct {
+		topic, name   string
+		wait, workers float64
+	}{{"a", "g", 90, 1}, {"secret", "busy", 5, 2}, {"secret", "deserted", 60, 0}, {"secret2", "deserted", 0, 3}} {
+		waits.WithLabelValues(g.topic, g.name).Set(g.wait)
+		workers.WithLabelValues(g.topic, g.name).Set(g.workers)
+	}
+	s := New(Config{Group: readerGroup(t), Nodes: stubNodes{}, Collectors: []prometheus.Collector{states, ages, links, waits, workers}})
 
 	var got []string
 	for line := range strings.SplitSeq(bodyFor(s, "team", "/metrics"), "\n") {
@@ -125,6 +232,10 @@ func TestHiddenSeriesThatAlertsReadRemainWithoutNames(t *testing.T) {
 		}
 	}
 	want := []string{
+		`floe_group_oldest_seconds{group="g",topic="a"} 90`,
+		`floe_group_oldest_seconds{group="",topic=""} 60`,
+		`floe_group_workers{group="g",topic="a"} 1`,
+		`floe_group_workers{group="",topic=""} 0`,
 		`floe_link_state{state="retrying",target="",topic=""} 1`,
 		`floe_subscriber_oldest_seconds{subscriber="",topic=""} 20`,
 		`floe_subscriber_state{state="removing",subscriber="s",topic="a"} 1`,
