@@ -74,6 +74,21 @@ func HolderOf(cert *x509.Certificate, chains [][]*x509.Certificate) Holder {
 // and, if needsName is set, must name this one.
 func (s *Source) Follow(node *Source, needsName bool) { s.node, s.needsName = node, needsName }
 
+// SetCluster tells an Ice source the name in the node's certificate, before its first use. Without that, the name in
+// the source's own certificate counts.
+func (s *Source) SetCluster(name string) { s.cluster = name }
+
+// isOfThisCluster reports whether a certificate names this cluster, and comes from a CA that may issue for it.
+func (s *Source) isOfThisCluster(cert *x509.Certificate, chains [][]*x509.Certificate) bool {
+	cluster := s.cluster
+	if own := s.current.Load().pair.Leaf; cluster == "" && own != nil {
+		name, _ := NameOf(own) // without a name, no certificate is of this cluster
+		cluster = name.Cluster
+	}
+	name, err := NameOf(cert)
+	return err == nil && name.Cluster == cluster && mayIssueFor(cluster, chains)
+}
+
 // checkClient returns an error if a certificate from the source's CAs is not meant for this cluster.
 func (s *Source) checkClient(cert *x509.Certificate) error {
 	if s.node == nil || s.node.files.CA != s.files.CA {
@@ -107,6 +122,9 @@ func (s *Source) Identify(state *tls.ConnectionState, from netip.Addr) (h Holder
 		return h, err
 	}
 	h = HolderOf(state.PeerCertificates[0], chains)
+	if s.ice && h.Role == fsm.RoleCluster && !s.isOfThisCluster(state.PeerCertificates[0], chains) {
+		h.Role = fsm.RoleOperate // another cluster's administrator is an ordinary client here
+	}
 	h.From = access.Client{Addr: from}.String()
 	s.seenMu.Lock()
 	defer s.seenMu.Unlock()

@@ -206,3 +206,37 @@ func TestIceWithItsOwnCAAcceptsAnyClusterName(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestOnlyThisClustersCertificatesAreAdministratorsOverIce(t *testing.T) {
+	own, other := newTestCA(t, "demo"), testca.New(t, "other")
+	ours := testca.From(t, own.Authority)
+	forger := testca.From(t, new(*other.Authority))
+	forger.Cluster = "demo"
+	for _, tt := range []struct {
+		name    string
+		ownCert bool
+		cluster string
+		cert    tls.Certificate
+		want    fsm.Role
+	}{
+		{"ours", false, "demo", ours.Client("c", fsm.RoleCluster, time.Hour), fsm.RoleCluster},
+		{"ours, by the Ice certificate", true, "", ours.Client("c", fsm.RoleCluster, time.Hour), fsm.RoleCluster},
+		{"the node's name first", true, "other", ours.Client("c", fsm.RoleCluster, time.Hour), fsm.RoleOperate},
+		{"no name of our own", false, "", ours.Client("c", fsm.RoleCluster, time.Hour), fsm.RoleOperate},
+		{"theirs", true, "demo", other.Client("c", fsm.RoleCluster, time.Hour), fsm.RoleOperate},
+		{"their reader", true, "demo", other.Client("c", fsm.RoleRead, time.Hour), fsm.RoleRead},
+		{"our name from their CA", true, "demo", forger.Client("c", fsm.RoleCluster, time.Hour), fsm.RoleOperate},
+	} {
+		var files certs.Files
+		if tt.ownCert {
+			files = own.iceFiles("n1", time.Hour)
+		}
+		files.CA = t.TempDir() + "/both.crt"
+		testca.Write(t, files.CA, ours, other)
+		ice := must(certs.OpenIce(files, nil))
+		ice.SetCluster(tt.cluster)
+		if h, err := ice.Identify(testca.Presented(tt.cert), netip.Addr{}); err != nil || h.Role != tt.want {
+			t.Errorf("%s: got the role %q, %v; want %q", tt.name, h.Role, err, tt.want)
+		}
+	}
+}

@@ -120,10 +120,15 @@ func (c *Conn) verifyPeer(h *bundle, state tls.ConnectionState, usage x509.ExtKe
 	return nil
 }
 
-// vouchesFor reports whether chain leads to a CA of other clusters that may issue certificates for cluster. A CA that
-// floe created names its own cluster, and may issue for no other. A third-party CA may issue for any.
+// vouchesFor reports whether chain leads to a CA of other clusters that may issue certificates for cluster.
 func (h *bundle) vouchesFor(cluster string, chain []*x509.Certificate, usage x509.ExtKeyUsage) bool {
 	paths, _ := verifiedChains(h.foreign, chain, usage) // none on error
+	return mayIssueFor(cluster, paths)
+}
+
+// mayIssueFor reports whether the root of one of the paths may issue certificates for cluster. A CA that floe created
+// names its own cluster, and may issue for no other. A third-party CA may issue for any.
+func mayIssueFor(cluster string, paths [][]*x509.Certificate) bool {
 	return slices.ContainsFunc(paths, func(path []*x509.Certificate) bool {
 		return !slices.ContainsFunc(path[len(path)-1].URIs, func(u *url.URL) bool {
 			return u.Scheme == scheme && u.Host != cluster

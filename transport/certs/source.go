@@ -49,6 +49,7 @@ type Source struct {
 
 	node      *Source // see Follow
 	needsName bool
+	cluster   string // see SetCluster
 
 	revocation ownRevocation
 

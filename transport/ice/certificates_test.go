@@ -19,6 +19,7 @@ func TestCertificateIsRecordedAndEndsItsConnection(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		ca := testca.New(t, "demo")
 		source, _ := testca.Trust(t, ca)
+		source.SetCluster("demo")
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Certificates, c.Server.Verify = source, source.Recognize })
 		first, second := ca.Client("c", fsm.RoleRead, time.Second), ca.Client("c", fsm.RoleCluster, time.Hour)
 		l := memnet.Listen(t)

@@ -77,10 +77,14 @@ func (n *Node) openTLS() error {
 func (n *Node) openIceTLS() error {
 	c, err := n.options.openCommunicator(n.options.IceService.Communicator, n.log.Named("tls").Named("ice"))
 	n.iceTLS = c.source
-	if n.tls != nil && err == nil && (c.SSL == nil || c.SSL.Files.CA == "") { // IceSSL.CAs means Ice's own rules
+	if n.tls == nil || err != nil {
+		return err
+	}
+	n.iceTLS.SetCluster(n.tls.Name().Cluster)
+	if c.SSL == nil || c.SSL.Files.CA == "" { // IceSSL.CAs means Ice's own rules
 		n.iceTLS.Follow(n.tls, n.options.IceTLS.CA == "")
 	}
-	return err
+	return nil
 }
 
 // RevocationFile is in the data directory while the node knows that its certificate is revoked.
