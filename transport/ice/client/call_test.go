@@ -2,8 +2,11 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -271,6 +274,35 @@ func TestSelectionFiltersAndOrdersEndpoints(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%+v: ports %s, %v; want %s", s, got, err, want)
+		}
+	}
+}
+
+func TestClientWithTLSTriesSecureEndpointsFirst(t *testing.T) {
+	p, err := proto.ParseProxy("x:tcp -p 1:ssl -p 2:ws -p 3:wss -p 4")
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := func() *tls.Config { return nil }
+	for name, tt := range map[string]struct {
+		config Config
+		first  string
+	}{
+		"TLS":         {Config{TLS: config}, "[2 4]"},
+		"IceSSL":      {Config{TLSFor: func(string) *tls.Config { return nil }}, "[2 4]"},
+		"fixed order": {Config{TLS: config, Selection: Selection{Ordered: true}}, "[1]"},
+		"without TLS": {Config{}, "[1 2 3 4]"},
+	} {
+		first := map[int32]bool{}
+		for range 200 {
+			list, _ := tt.config.withDefaults().Selection.usable(&p)
+			if len(list) != 4 {
+				t.Fatalf("%s: tries only %v", name, list)
+			}
+			first[list[0].port] = true
+		}
+		if got := fmt.Sprint(slices.Sorted(maps.Keys(first))); got != tt.first {
+			t.Errorf("%s: tries the ports %s first, want %s", name, got, tt.first)
 		}
 	}
 }

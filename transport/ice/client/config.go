@@ -32,7 +32,8 @@ type Config struct {
 	TLS func() *tls.Config
 	// TLSFor, if set, replaces TLS and receives the endpoint's host.
 	TLSFor func(host string) *tls.Config
-	// Selection determines which endpoints of a proxy are tried, and in what order.
+	// Selection determines which endpoints of a proxy are tried, and in what order. With TLS or TLSFor, secure endpoints
+	// come first unless the order is fixed.
 	Selection Selection
 	// Locator, unless it is the null proxy, resolves proxies that have no endpoints.
 	Locator proto.Proxy
@@ -89,6 +90,9 @@ type Config struct {
 func (c Config) withDefaults() Config {
 	if c.Log == nil {
 		c.Log = hclog.NewNullLogger()
+	}
+	if canEncrypt := c.TLS != nil || c.TLSFor != nil; canEncrypt && !c.Selection.Ordered {
+		c.Selection.PreferSecure = true
 	}
 	setDefault(&c.ConnectTimeout, 5*time.Second)
 	setDefault(&c.SendTimeout, time.Minute)
