@@ -248,6 +248,7 @@ func TestPermitsCoversIndirectAccess(t *testing.T) {
 		id := topics.Identity{Name: name, Category: "IceStorm"}
 		return fsm.Subscribe{Topic: "news", Subscription: topics.Subscription{Identity: id}}
 	}
+	linkByID := fsm.Subscribe{Topic: "news", Subscription: topics.Subscription{Identity: topics.Identity{Name: "1", Category: v.ClusterID}}}
 	unsubscribe := func(owner string) fsm.Op {
 		return fsm.Unsubscribe{Topic: "news", Identity: subscribeAs(owner, "").Subscription.Identity}
 	}
@@ -260,7 +261,7 @@ func TestPermitsCoversIndirectAccess(t *testing.T) {
 			remote("e", "IceStorm", "news"),
 			remote("", "lab.x", "lab.b"), messages(8),
 			object("news.publish"), object("news.link"), object("topic.news"),
-			object("TopicManager"), unsubscribe("10.0.6.1"),
+			object("TopicManager"), unsubscribe("10.0.6.1"), linkByID, fsm.TakeOver(linkByID),
 			fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "lab.c"}, fsm.DestroyTopic{Name: "news"}}}},
 	} {
 		for _, op := range ops {

@@ -23,9 +23,9 @@ func (v *View) Permits(p *access.Permissions, op Op) error {
 	case Unlink:
 		return p.Check(access.Manage, o.From)
 	case Subscribe:
-		return v.checkSubscription(p, o.Topic, &o.Subscription)
+		return v.checkNewSubscription(p, o)
 	case TakeOver:
-		return v.checkSubscription(p, o.Topic, &o.Subscription)
+		return v.checkNewSubscription(p, Subscribe(o))
 	case Unsubscribe:
 		return v.checkUnsubscribe(p, o)
 	case AddGroup:
@@ -79,6 +79,15 @@ func (v *View) remoteName(r *topics.Remote) string {
 		}
 	}
 	return anyTarget
+}
+
+// checkNewSubscription adds the link objects under the cluster's id to checkSubscription. The state machine applies only
+// the latter, because stored logs must replay as they did.
+func (v *View) checkNewSubscription(p *access.Permissions, o Subscribe) error {
+	if id := o.Subscription.Identity; id.Category == v.ClusterID && v.ClusterID != "" {
+		return p.Deny(access.Administer, "subscribing the object "+id.Category+"/"+id.Name)
+	}
+	return v.checkSubscription(p, o.Topic, &o.Subscription)
 }
 
 // checkSubscription also covers a subscriber that is one of this cluster's own Ice objects. A node would call it from

@@ -183,6 +183,9 @@ func (d *Denial) Error() string {
 	return d.lack() + ": it has no grant, and the access default is deny"
 }
 
+// Role returns the role that has limited the permissions, or "". See [Permissions.WithinRole].
+func (d *Denial) Role() string { return d.role }
+
 func (d *Denial) lack() string {
 	who := d.Who
 	if d.role != "" {

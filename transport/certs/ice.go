@@ -3,6 +3,9 @@ package certs
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/netip"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -31,6 +34,33 @@ func (s *Source) IceServer(ask bool) *tls.Config {
 			return config, nil
 		},
 	}
+}
+
+// ErrNoCertificate ends the handshake of a client that needs a certificate and sends none.
+var ErrNoCertificate = errors.New("the client sent no certificate")
+
+// IceServerForNamed is like [Source.IceServer], but a client on another host needs a certificate from the source's CAs.
+// The error for a client without one ends with remedy.
+func (s *Source) IceServerForNamed(ask bool, remedy string) *tls.Config {
+	outer := s.IceServer(ask)
+	forAnyone := outer.GetConfigForClient
+	outer.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		config, err := forAnyone(hello)
+		from, _ := netip.ParseAddrPort(hello.Conn.RemoteAddr().String()) // an invalid address is not loopback
+		if err != nil || from.Addr().IsLoopback() {
+			return config, err
+		}
+		config.ClientAuth = tls.VerifyClientCertIfGiven
+		config.ClientCAs = s.current.Load().pool // never nil, which would select the system's CAs
+		config.VerifyConnection = func(state tls.ConnectionState) error {
+			if len(state.VerifiedChains) == 0 {
+				return fmt.Errorf("%w: %s", ErrNoCertificate, remedy)
+			}
+			return nil
+		}
+		return config, nil
+	}
+	return outer
 }
 
 // VerifyClient returns an error unless chain is a client certificate from one of the source's own CAs.

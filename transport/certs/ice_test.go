@@ -4,7 +4,9 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -145,4 +147,59 @@ func TestIceTLSVerifiesPeersAndReloads(t *testing.T) {
 		name, _, err := dialIce(asking, "server", client.IceClient())
 		return err == nil && name == "client"
 	})
+}
+
+// fromHost is a connection that seems to come from an address.
+type fromHost struct {
+	net.Conn
+	address string
+}
+
+func (c fromHost) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.address))
+}
+
+func TestIceClientsOnOtherHostsNeedACertificate(t *testing.T) {
+	w, other := newTestCA(t, "demo"), newTestCA(t, "other")
+	files := w.iceFiles("server", time.Hour)
+	withCA := must(certs.OpenIce(files, nil))
+	files.CA = ""
+	withoutCA := must(certs.OpenIce(files, nil))
+	own := must(tls.LoadX509KeyPair(pairOf(w.iceFiles("own", time.Hour))))
+	expired := must(tls.LoadX509KeyPair(pairOf(w.iceFiles("expired", -time.Hour))))
+	foreign := must(tls.LoadX509KeyPair(pairOf(other.iceFiles("foreign", time.Hour))))
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer l.Close()
+	for _, tt := range []struct {
+		server  *certs.Source
+		from    string
+		cert    tls.Certificate
+		refusal string
+	}{
+		{withCA, "10.0.0.5:1", own, ""},
+		{withCA, "10.0.0.5:1", tls.Certificate{}, "sent no certificate: the remedy"},
+		{withCA, "[fe80::1%eth0]:1", tls.Certificate{}, "sent no certificate"},
+		{withCA, "10.0.0.5:1", foreign, "unknown authority"},
+		{withCA, "10.0.0.5:1", expired, "expired"},
+		{withoutCA, "10.0.0.5:1", own, "unknown authority"},
+		{withCA, "127.0.0.1:1", tls.Certificate{}, ""},
+		{withCA, "[::1]:1", foreign, ""},
+		{withCA, "[::ffff:127.0.0.2]:1", tls.Certificate{}, ""},
+	} {
+		for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+			far := must(net.Dial("tcp", l.Addr().String()))
+			near := must(l.Accept())
+			client := tls.Client(far, &tls.Config{InsecureSkipVerify: true, MaxVersion: version,
+				GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &tt.cert, nil }})
+			var reading sync.WaitGroup
+			reading.Go(func() { _, _ = io.Copy(io.Discard, client) })
+			err := tls.Server(fromHost{near, tt.from}, tt.server.IceServerForNamed(false, "the remedy")).Handshake()
+			near.Close()
+			reading.Wait()
+			far.Close()
+			if (err == nil) != (tt.refusal == "") || err != nil && !strings.Contains(err.Error(), tt.refusal) {
+				t.Errorf("from %s with %v: got %v, want %q", tt.from, tt.cert.Leaf != nil, err, tt.refusal)
+			}
+		}
+	}
 }

@@ -79,13 +79,10 @@ func (q question) certificates(known *census, who string) api.Decision {
 		}
 		credentials := auth.Credentials{Addr: access.ParseClient(h.From).Addr, Certificate: &h}
 		d := overIce.Decide(q.view, credentials)
-		ice := q.within(who, d.Permissions)
 		if h.Role != "" {
 			d = overHTTP.Decide(q.view, credentials)
 		}
-		if out = q.withRole(d); !out.Allowed && ice.Allowed {
-			out.Reason += "; but Ice permits it, because no grant covers the certificate or its address"
-		}
+		out = q.withRole(d)
 		if out.Allowed {
 			break
 		}

@@ -194,7 +194,7 @@ func TestAccessCheckGivesTheAuthorizersAnswer(t *testing.T) {
 		{"10.1.1.1 manage b", "false", "10.0.0.0/8 lacks manage on 'b'"},
 		{"cert:new manage a", "true", "the certificate also needs the role operate; cert:new matches no known principal"},
 		{"cert:new manage b", "false", "on 'b'; cert:new matches no known principal"},
-		{"cert:reader publish a", "false", "but Ice permits it, because no grant covers the certificate or its address"},
+		{"cert:reader publish a", "false", "publish needs the role publish, and cert:reader has read"},
 		{"cert:reader subscribe a", "true", "no grant limits cert:reader"},
 		{"cert:fenced publish a", "false", "cert:fenced has read"},
 		{"cert:fenced subscribe a", "true", "no grant limits cert:fenced"},

@@ -2,14 +2,15 @@ package ice
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"maps"
-
+	"floe/fsm"
+	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 	"floe/transport/seldom"
 )
@@ -152,6 +153,40 @@ func (f *Face) allow(r *server.Request, s server.Servant) error {
 	case *publisher, *privatePublisher:
 		operation = publishing
 	}
+	return f.allowOperation(r, operation)
+}
+
+// allowSubscriber applies the rules for the operations of an object of this cluster, if a subscriber is named like one.
+// A node would call it with its own address and certificate, and an event can name any operation.
+func (f *Face) allowSubscriber(r *server.Request, subscriber proto.Identity) error {
+	for _, operation := range operationsOf(f.group.View(), subscriber) {
+		if err := f.allowOperation(r, operation); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// operationsOf returns the operations of the object that has, or could get, an identity in this cluster.
+func operationsOf(v *fsm.View, id proto.Identity) []string {
+	switch {
+	case id.Category == v.ClusterID && v.ClusterID != "":
+		return []string{"forward"}
+	case id.Category != v.Graph.Instance():
+		return nil
+	case id.Name == managerName:
+		return slices.Sorted(maps.Keys(managerType.Operations))
+	case strings.HasPrefix(id.Name, topicPrefix): // also a subscriber's own publisher, or an object of a topic with that prefix
+		return slices.Concat(slices.Sorted(maps.Keys(topicOperations())), categories[publishing])
+	case strings.HasSuffix(id.Name, publishSuffix):
+		return []string{publishing}
+	case strings.HasSuffix(id.Name, linkSuffix):
+		return []string{"forward"}
+	}
+	return nil
+}
+
+func (f *Face) allowOperation(r *server.Request, operation string) error {
 	c, ruled := f.config.Access.rules[operation]
 	if !ruled || c.admits(r) {
 		return nil

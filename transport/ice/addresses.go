@@ -7,6 +7,7 @@ import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/ice/proto"
+	"floe/transport/ice/server"
 )
 
 // maxNodes is the maximum number of nodes whose endpoints a proxy lists.
@@ -159,6 +160,24 @@ func streams(endpoints []proto.Endpoint) []proto.Endpoint {
 		}
 	}
 	return out
+}
+
+// forClient returns a proxy of this cluster as the client of r gets it. Ice prefers plaintext whenever it connects, so a
+// client that must stay on TLS gets no tcp or ws endpoint. Ice uses udp only on request.
+func forClient(r *server.Request, p proto.Proxy) proto.Proxy {
+	if r.StaysSecure() {
+		p.Endpoints = slices.DeleteFunc(slices.Clone(p.Endpoints), func(e proto.Endpoint) bool {
+			return e.Type == proto.EndpointTCP || e.Type == proto.EndpointWS
+		})
+	}
+	return p
+}
+
+// returnProxy returns a proxy of this cluster from a call, whose parameters must all have been read.
+func returnProxy(c *server.Call, p proto.Proxy) error {
+	p = forClient(c.Request, p)
+	c.Out = proto.AppendProxy(c.Out, &p, c.In.Encoding())
+	return c.In.Finish()
 }
 
 // ours reports whether any of the endpoints belongs to a node of this cluster.

@@ -49,8 +49,7 @@ func (f *Face) findAdapterByID(_ context.Context, c *server.Call) error {
 	case f.config.Publish.Registration.ReplicaGroup:
 		p.Endpoints = f.liveEndpoints(f.eventEndpointsOf)
 	}
-	c.Out = proto.AppendProxy(c.Out, &p, c.In.Encoding())
-	return nil
+	return returnProxy(c, p)
 }
 
 // ownAdapter reports whether an adapter id refers to this cluster or this node.
@@ -83,9 +82,7 @@ func (f *Face) findObjectByID(ctx context.Context, c *server.Call) error {
 	if s == nil || ofTopic && !permissions(c.Request).Allows(access.See, topic) {
 		return &proto.UserException{TypeID: typeObjectNotFound}
 	}
-	p := proto.NewProxy(id, f.endpointsFor(id, s)...)
-	c.Out = proto.AppendProxy(c.Out, &p, c.In.Encoding())
-	return nil
+	return returnProxy(c, proto.NewProxy(id, f.endpointsFor(id, s)...))
 }
 
 // endpointsFor returns an object's endpoints. UDP endpoints are included only if the object receives events.

@@ -31,11 +31,14 @@ func (f *Face) create(ctx context.Context, c *server.Call) error {
 	if err != nil {
 		return err
 	}
+	// Many programs call create first, and retrieve after TopicExists. That must work without the permission to create.
+	if p := permissions(c.Request); !p.Allows(access.Manage, name) && p.Allows(access.See, name) && f.exists(ctx, name) {
+		return proto.TopicExists(name)
+	}
 	if _, err := f.propose(ctx, c.Request, fsm.CreateTopic{Name: name}); err != nil {
 		return err
 	}
-	f.returnTopic(c, name)
-	return nil
+	return f.returnTopic(c, name)
 }
 
 func (f *Face) createOrRetrieve(ctx context.Context, c *server.Call) error {
@@ -52,8 +55,7 @@ func (f *Face) createOrRetrieve(ctx context.Context, c *server.Call) error {
 	if err != nil && !errors.Is(err, topics.ErrExists) {
 		return wireError(c.Request, err)
 	}
-	f.returnTopic(c, name)
-	return nil
+	return f.returnTopic(c, name)
 }
 
 func (f *Face) retrieve(ctx context.Context, c *server.Call) error {
@@ -64,20 +66,23 @@ func (f *Face) retrieve(ctx context.Context, c *server.Call) error {
 	if err := f.check(c.Request, access.See, name); err != nil {
 		return err
 	}
-	if f.config.AwaitQuorum != nil && f.group.View().Graph.ID(name) == 0 {
-		f.config.AwaitQuorum(ctx)
-	}
-	if f.group.View().Graph.ID(name) == 0 && f.fresh(ctx).Graph.ID(name) == 0 {
+	if !f.exists(ctx, name) {
 		c.Request.FailOver(f.impaired())
 		return proto.NoSuchTopic(name)
 	}
-	f.returnTopic(c, name)
-	return nil
+	return f.returnTopic(c, name)
 }
 
-func (f *Face) returnTopic(c *server.Call, name string) {
-	p := f.topicProxy(f.group.View(), name)
-	c.Out = proto.AppendProxy(c.Out, &p, c.In.Encoding())
+// exists reports whether a topic exists. It asks the leader before it says no.
+func (f *Face) exists(ctx context.Context, name string) bool {
+	if f.config.AwaitQuorum != nil && f.group.View().Graph.ID(name) == 0 {
+		f.config.AwaitQuorum(ctx)
+	}
+	return f.group.View().Graph.ID(name) != 0 || f.fresh(ctx).Graph.ID(name) != 0
+}
+
+func (f *Face) returnTopic(c *server.Call, name string) error {
+	return returnProxy(c, f.topicProxy(f.group.View(), name))
 }
 
 // resultOverhead is the size of a reply without its results: header, id, status and encapsulation header.
@@ -91,7 +96,7 @@ func (f *Face) retrieveAll(_ context.Context, c *server.Call) error {
 		return err
 	}
 	v := f.group.View()
-	p := f.topicProxy(v, "")
+	p := forClient(c.Request, f.topicProxy(v, ""))
 	v = v.VisibleTo(permissions(c.Request))
 	endpoints, overhead := p.Endpoints, resultOverhead+v.Graph.Len()*len(p.AdapterID)
 	n := maxEndpoints(v, endpoints, min(f.sizeMax, proto.DefaultMaxSize)-overhead, c.In.Encoding())

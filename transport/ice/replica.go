@@ -59,7 +59,7 @@ func (f *Face) nodeProxy(v *fsm.View, index int) proto.Proxy {
 func (r *replica) nodes(_ context.Context, c *server.Call) error {
 	infos := make([]proto.NodeInfo, len(r.view.Servers))
 	for i := range infos {
-		infos[i] = proto.NodeInfo{ID: int32(i), Node: r.face.nodeProxy(r.view, i)}
+		infos[i] = proto.NodeInfo{ID: int32(i), Node: forClient(c.Request, r.face.nodeProxy(r.view, i))}
 	}
 	c.Out = proto.AppendNodeInfos(c.Out, infos, c.In.Encoding())
 	return c.In.Finish()
@@ -69,7 +69,7 @@ func (r *replica) nodes(_ context.Context, c *server.Call) error {
 // coordinator. Max is the size of the cluster, as in the capture ha-node-query.
 func (r *replica) query(_ context.Context, c *server.Call) error {
 	manager := proto.NewProxy(proto.Identity{Name: managerName, Category: r.view.Graph.Instance()}, streams(r.face.own)...)
-	q := proto.QueryInfo{ID: int32(r.index), Coord: -1, Replica: manager,
+	q := proto.QueryInfo{ID: int32(r.index), Coord: -1, Replica: forClient(c.Request, manager),
 		State: proto.NodeElection, Max: int32(len(r.view.Servers))}
 	leader, term := r.face.leader()
 	q.Group = fmt.Sprintf("%s:%d", r.view.ClusterID, term)

@@ -29,6 +29,9 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	if subscriber.IsNull() {
 		return proto.InvalidSubscriber("subscriber is a null proxy")
 	}
+	if err := t.face.allowSubscriber(c.Request, subscriber.Identity); err != nil {
+		return err
+	}
 	id := topics.Identity(subscriber.Identity)
 	badQoS := checkQoS(qos, subscriber.Mode, t.face.config.StrictQoS)
 	if badQoS != nil && t.view.Graph.FindSubscription(t.Name, id) == nil { // AlreadySubscribed takes precedence

@@ -67,11 +67,6 @@ func (t *topic) getLinkProxy(_ context.Context, c *server.Call) error {
 	return returnProxy(c, t.face.linkProxy(t.view, t.Name))
 }
 
-func returnProxy(c *server.Call, p proto.Proxy) error {
-	c.Out = proto.AppendProxy(c.Out, &p, c.In.Encoding())
-	return c.In.Finish()
-}
-
 // destroy refuses a topic with a durable queue group, because Ice has no way to ask for consent. Many stop scripts destroy
 // their topic, and the group's workers would not notice that they have become plain subscribers.
 func (t *topic) destroy(ctx context.Context, c *server.Call) error {
@@ -99,7 +94,7 @@ func (t *topic) getLinkInfoSeq(_ context.Context, c *server.Call) error {
 	infos := make([]proto.LinkInfo, len(links))
 	for i, l := range links {
 		id := t.view.Graph.TargetIdentity(l)
-		infos[i] = proto.LinkInfo{Topic: t.linkTarget(l), Name: linkName(l, id), Cost: l.Cost}
+		infos[i] = proto.LinkInfo{Topic: t.linkTarget(c.Request, l), Name: linkName(l, id), Cost: l.Cost}
 	}
 	c.Out = proto.AppendLinkInfos(c.Out, infos, c.In.Encoding())
 	return c.In.Finish()
@@ -116,12 +111,12 @@ func linkName(l topics.Link, target topics.Identity) string {
 
 // linkTarget returns the proxy of a link's target. For a link to RMR messages it names a nonexistent object at this
 // cluster's endpoints, so that a call on it gets ObjectNotExist.
-func (t *topic) linkTarget(l topics.Link) proto.Proxy {
+func (t *topic) linkTarget(r *server.Request, l topics.Link) proto.Proxy {
 	if l.Remote == nil {
-		return t.face.topicProxy(t.view, t.view.Graph.ByID(l.To).Name)
+		return forClient(r, t.face.topicProxy(t.view, t.view.Graph.ByID(l.To).Name))
 	}
 	if l.Remote.Messages != nil {
-		return proto.NewProxy(proto.Identity(l.Remote.Identity), t.face.addressesIn(t.view).stream...)
+		return forClient(r, proto.NewProxy(proto.Identity(l.Remote.Identity), t.face.addressesIn(t.view).stream...))
 	}
 	if p := unmarshal(l.Remote.Proxy); !p.IsNull() {
 		return p

@@ -79,6 +79,8 @@ type Transport struct {
 	Name string
 	// TLS, if set, selects ssl or wss.
 	TLS *tls.Config
+	// StaysSecure asks servants to give the clients no proxy that could lead them to a plaintext stream.
+	StaysSecure bool
 	// WebSocket selects ws or wss. Any request path is accepted.
 	WebSocket bool
 	// Origins, unless empty, lists the web origins that may open a WebSocket, separated by spaces. They are in lower

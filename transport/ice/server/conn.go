@@ -152,6 +152,7 @@ func (c *conn) open() error {
 			return fmt.Errorf("tls: %w", err)
 		}
 		c.stream = secure
+		c.request.client.staysSecure = t.StaysSecure
 		state, verify := secure.ConnectionState(), c.config.Verify
 		if chain := state.PeerCertificates; len(state.VerifiedChains) > 0 ||
 			len(chain) > 0 && verify != nil && verify(chain) == nil {

@@ -47,7 +47,12 @@ type client struct {
 	name      string
 	leaf      *x509.Certificate // nil unless this package saw the handshake
 	access    *auth.Session
+
+	staysSecure bool
 }
+
+// StaysSecure returns that field of the listener's [Transport].
+func (r *Request) StaysSecure() bool { return r.client.staysSecure }
 
 // Access returns the client's session with Config.Authorizer, or nil if that is not set.
 func (r *Request) Access() *auth.Session { return r.client.access }

@@ -63,10 +63,9 @@ type Decision struct {
 	// Err is why the credentials are invalid. The client then has no role and no permissions.
 	Err error
 
-	basis     basis
-	tokens    []fsm.Token // of the same state
-	byAddress bool        // the grant of the address matters, although the client has a name
-	expires   time.Time   // zero if the decision never does
+	basis   basis
+	tokens  []fsm.Token // of the same state
+	expires time.Time   // zero if the decision never does
 }
 
 // ErrExpired is wrapped by the [Decision.Err] of credentials that have expired.
@@ -99,11 +98,7 @@ func (a *Authorizer) Decide(v *fsm.View, c Credentials) *Decision {
 	d.Client.Admin = d.Client.Name != "" && d.Role == fsm.RoleCluster
 	d.Permissions = v.Grants.For(d.Client)
 	if lowRole := d.Role != "" && !d.Role.Includes(fsm.RoleOperate); a.Optional && lowRole {
-		d.byAddress = true
-		// A role is pointless while the client could do everything by leaving its certificate out.
-		if d.Permissions != nil || v.Grants.For(access.Client{Addr: c.Addr}) != nil {
-			d.Permissions = d.Permissions.WithinRole(d.Client.Name, string(d.Role), d.Role.Includes(fsm.RolePublish))
-		}
+		d.Permissions = d.Permissions.WithinRole(d.Client.Name, string(d.Role), d.Role.Includes(fsm.RolePublish))
 	}
 	return d
 }

@@ -32,7 +32,7 @@ func TestAuthorDependsOnWhatItsDecisionDependsOn(t *testing.T) {
 		"administrator": {false, Credentials{Token: new("s")}, view{Tokens: admin}, view{Tokens: admin, Grants: denying}, view{}},
 		"open cluster":  {false, Credentials{}, view{}, view{}, view{Tokens: tokens}},
 		"range":         {true, Credentials{}, view{Grants: table("a")}, view{Tokens: tokens, Grants: table("a")}, view{Grants: table("b")}},
-		"low role":      {true, Credentials{Certificate: reader}, view{}, view{Tokens: tokens}, view{Grants: table("a")}},
+		"low role":      {true, Credentials{Certificate: reader}, view{}, view{Tokens: tokens, Grants: table("a")}, view{Grants: denying}},
 		"certificate": {true, Credentials{Certificate: reader}, view{Grants: table("a")},
 			view{Grants: table("b", access.RevocationOfName("cert:c", 10, nil))},
 			view{Grants: table("a", access.Revocation{ID: "c1"})}},

@@ -51,7 +51,7 @@ func (c Change) Make(ctx context.Context) (submitted bool, err error) {
 func (d *Decision) author() *fsm.Author {
 	anonymous := d.Client.Name == ""
 	a := fsm.Author{Name: d.Client.Name, Admin: d.Client.Admin, Open: anonymous && d.Role != ""}
-	if anonymous || d.byAddress {
+	if anonymous {
 		a.Address = access.Client{Addr: d.Client.Addr}.String()
 	}
 	if d.Certificate != nil {

@@ -15,7 +15,8 @@ import (
 
 // allowList returns the ranges to which --allow-from restricts a listener, or none if it does not.
 func (o *options) allowList(name string) []netip.Prefix {
-	if own := o.AllowFromFor[name]; len(own) > 0 || !o.needsAllowList(name) {
+	inCommon := o.needsAllowList(name) || o.IceBox && usesIceTLS(name) // IceSSL properties may admit anybody
+	if own := o.AllowFromFor[name]; len(own) > 0 || !inCommon {
 		return own
 	}
 	return o.AllowFrom

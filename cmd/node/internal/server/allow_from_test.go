@@ -128,7 +128,9 @@ func TestOwnListReplacesTheCommonOneOnAnyListener(t *testing.T) {
 
 func TestWarningNamesOnlyTheRangesThatGrantsLeaveOpen(t *testing.T) {
 	grants, _ := access.NewTable([]access.Grant{{Who: access.Anonymous}, {Who: "10.0.4.0/24"}, {Who: "10.0.5.0/24", Manage: []string{"a"}}})
-	got := optionsOf(t, tlsNode(), "ice-ssl", ":1").listenerWarnings(&fsm.View{Grants: grants})
+	c := tlsNode()
+	c.AllowFromFor = map[string][]netip.Prefix{"ice-ssl": everyHost}
+	got := optionsOf(t, c, "ice-ssl", ":1").listenerWarnings(&fsm.View{Grants: grants})
 	if !strings.Contains(fmt.Sprint(got), "anonymous changes from 10.0.5.0/24;") {
 		t.Errorf("got %q", got)
 	}

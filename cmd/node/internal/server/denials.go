@@ -2,11 +2,14 @@ package server
 
 import (
 	"errors"
+	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/seldom"
 )
@@ -16,6 +19,14 @@ type denials struct {
 	audit  hclog.Logger
 	counts *prometheus.CounterVec
 	logged seldom.Lines[string] // by principal, so that one client cannot hide the denials of another
+
+	lastReader atomic.Pointer[refusedReader]
+}
+
+// refusedReader is an Ice client that has published with a certificate of the role read.
+type refusedReader struct {
+	who string
+	at  time.Time
 }
 
 func newDenials(audit hclog.Logger) *denials {
@@ -37,12 +48,26 @@ func (d *denials) of(protocol string) func(peer string, denial error) {
 			return
 		}
 		counts[denial.Action].Inc()
+		if denial.Action == access.Publish && denial.Role() == string(fsm.RoleRead) {
+			d.lastReader.Store(&refusedReader{denial.Who, time.Now()})
+		}
 		const message = "denied by a grant"
 		if withheld, ok := d.logged.May(message, protocol+" "+denial.Who, time.Now()); ok {
 			d.audit.Warn(message, "from", protocol+" "+peer, "principal", denial.Who, "permission", denial.Action,
 				"on", denial.What, "unreported_before", withheld, "reason", err)
 		}
 	}
+}
+
+// problems names a publisher with the role read, which is the default of certificates. Neither a oneway publisher nor a
+// linked IceStorm reports the denial.
+func (d *denials) problems() []string {
+	last := d.lastReader.Load()
+	if last == nil || time.Since(last.at) >= lossReport {
+		return nil
+	}
+	return []string{fmt.Sprintf("refused Ice events of %q, whose certificate has the role read; "+
+		"issue one with floe cert client --role publish", last.who)}
 }
 
 func unclaimedReplies(count func() uint64) prometheus.Collector {

@@ -34,8 +34,8 @@ func (n *nodeStanding) keepEvents(ctx context.Context, events int) bool {
 	return stage == stageStarted || stage == stageStopping
 }
 
-// heldDropReport is how long dropped events stay among the node's problems.
-const heldDropReport = 10 * time.Minute
+// lossReport is how long dropped events stay among the node's problems.
+const lossReport = 10 * time.Minute
 
 // heldDrops counts the lost oneway events of the connections that holdRequests turned away.
 type heldDrops struct {
@@ -50,7 +50,7 @@ func (d *heldDrops) add(events int) {
 
 func (d *heldDrops) problems() []string {
 	last := d.last.Load()
-	if last == nil || time.Since(*last) >= heldDropReport {
+	if last == nil || time.Since(*last) >= lossReport {
 		return nil
 	}
 	return []string{fmt.Sprintf("dropped %s that waited for this node's start; its log names the publishers",

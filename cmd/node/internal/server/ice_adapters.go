@@ -19,8 +19,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// adapterTLS returns the TLS settings for a listener that serves the named object adapters.
-type adapterTLS func(adapters ...string) *tls.Config
+// adapterTLS returns the TLS settings for a socket of the named listener, which serves the named object adapters.
+type adapterTLS func(listener string, adapters ...string) *tls.Config
 
 // IceListener returns the name of the listener flag for an endpoint type. UDP shares the flag of TCP.
 func IceListener(t proto.EndpointType) string { return iceKindOf(t).name }
@@ -71,7 +71,7 @@ func (s *sockets) openAdapters(o *options, host string, secure adapterTLS) error
 		for _, a := range l.adapters {
 			names = append(names, a.Name)
 		}
-		bound, err := s.openEndpoint(o, l.Endpoint, l.role, secure(names...), l.adapters...)
+		bound, err := s.openEndpoint(o, l.Endpoint, l.role, secure(IceListener(l.Type), names...), l.adapters...)
 		if err != nil {
 			return fmt.Errorf("%s.Endpoints: %w", names[0], err)
 		}

@@ -84,7 +84,7 @@ func (a *AdminPorts) Serve(adapter *iceconfig.Adapter, objects server.Objects) (
 	o := a.node.options
 	s := &sockets{gate: a.node.sockets.gate, byPeer: a.node.byPeer, listening: map[string]string{}}
 	for _, e := range adapter.Endpoints {
-		bound, err := s.openEndpoint(o, e, ice.RoleAll, a.comm.incoming(adapter.Name), adapter)
+		bound, err := s.openEndpoint(o, e, ice.RoleAll, a.comm.incoming(IceListener(e.Type), adapter.Name), adapter)
 		if err != nil {
 			s.close()
 			return nil, fmt.Errorf("%s.Endpoints: %w", adapter.Name, err)

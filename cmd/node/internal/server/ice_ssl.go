@@ -47,10 +47,33 @@ func (o *options) checkIceSSL(c iceconfig.Communicator, adapters ...iceconfig.Ad
 				return usagef("%s.Endpoints uses TLS: set IceSSL.CertFile, or --ice-tls-cert and --ice-tls-key", a.Name)
 			case c.SSL != nil && c.SSL.VerifyPeer == 2 && files.CA == "" && !c.SSL.PlatformCAs:
 				return usagef("IceSSL.VerifyPeer is 2, but no CA verifies the clients of %s: set IceSSL.CAs or --ice-tls-ca", a.Name)
+			case firstExternal([]string{o.addressOf(e)}) != "" && o.admitsNobody(c, IceListener(e.Type)):
+				return usagef("%s.Endpoints can be reached from other machines, but no CA verifies its clients: %s",
+					a.Name, caOrList(IceListener(e.Type)))
 			}
 		}
 	}
 	return nil
+}
+
+// requiresCertificate reports whether clients on other hosts need a certificate at a communicator's TLS listener.
+// IceSSL properties decide that as in Ice. Without them, only the listener's own list admits anonymous clients.
+func (o *options) requiresCertificate(c iceconfig.Communicator, listener string) bool {
+	if c.SSL != nil {
+		return c.SSL.VerifyPeer == 2
+	}
+	return len(o.AllowFromFor[listener]) == 0
+}
+
+// admitsNobody reports whether floe's flags require certificates at a TLS listener, but give no CA to verify them.
+func (o *options) admitsNobody(c iceconfig.Communicator, listener string) bool {
+	return c.SSL == nil && o.requiresCertificate(c, listener) && o.iceFiles(c).CA == ""
+}
+
+func caOrList(listener string) string { return "give --ice-tls-ca, or " + admitAnonymous(listener) }
+
+func admitAnonymous(listener string) string {
+	return "admit clients without a certificate with --allow-from " + listener + "=CIDR"
 }
 
 // communicator provides the TLS settings of a service or of the admin object. With IceSSL properties it verifies peers
@@ -105,13 +128,15 @@ func (n *Node) communicator() communicator {
 
 func (c communicator) iceSSL() *certs.IceSSLSource { return &certs.IceSSLSource{Source: c.source} }
 
-// incoming implements adapterTLS. It requests a client certificate if a rule of --ice-allow needs one.
-func (c communicator) incoming(adapters ...string) *tls.Config {
+// incoming implements adapterTLS.
+func (c communicator) incoming(listener string, adapters ...string) *tls.Config {
 	switch ask := c.options.access.Certificates(); {
 	case c.source == nil:
 		return nil
 	case c.SSL != nil:
 		return c.iceSSL().Incoming(ask, adapters...)
+	case c.options.requiresCertificate(c.Communicator, listener):
+		return c.source.IceServerForNamed(ask, "issue one with floe cert client, or "+admitAnonymous(listener))
 	default:
 		return c.source.IceServer(ask)
 	}

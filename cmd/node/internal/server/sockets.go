@@ -72,7 +72,8 @@ func (s *sockets) openAll(o *options, host string, secure adapterTLS) error {
 	for _, k := range iceKinds {
 		transport := k.transport
 		if k.secure && len(o.at[k.name]) > 0 {
-			transport.TLS = secure(o.IceService.Manager.Name, o.IceService.Publish.Name)
+			transport.TLS = secure(k.name, o.IceService.Manager.Name, o.IceService.Publish.Name)
+			transport.StaysSecure = true
 		}
 		for _, at := range o.at[k.name] {
 			if err := s.openIce(o, k.name, at, host, k.kind, transport); err != nil {
@@ -90,7 +91,27 @@ func (s *sockets) openAll(o *options, host string, secure adapterTLS) error {
 			}
 		}
 	}
-	return s.override(o)
+	if err := s.override(o); err != nil {
+		return err
+	}
+	return s.checkStaysSecure(o)
+}
+
+// checkStaysSecure returns an error if clients of --ice-ssl or --ice-wss would get proxies without a TLS endpoint.
+func (s *sockets) checkStaysSecure(o *options) error {
+	if len(o.at["ice-ssl"])+len(o.at["ice-wss"]) == 0 {
+		return nil
+	}
+	for _, list := range [][]string{s.published["ice"], s.published[ice.PublishListener],
+		endpointStrings(o.IceService.Manager.Replicated), endpointStrings(o.IceService.Publish.Replicated)} {
+		text := strings.Join(list, ":")
+		endpoints, _ := proto.ParseEndpoints(text) // cannot fail, unless the list is empty
+		if len(list) > 0 && !slices.ContainsFunc(endpoints, func(e proto.Endpoint) bool { return iceKindOf(e.Type).secure }) {
+			return usagef("the published endpoints %q would lead clients of --ice-ssl and --ice-wss to plaintext: "+
+				"add an ssl or wss endpoint to them, or turn those listeners off", text)
+		}
+	}
+	return nil
 }
 
 // plainKinds lists the non-Ice listeners.

@@ -41,6 +41,11 @@ func (o *options) checkTLS() error {
 	if len(o.at["ice-ssl"])+len(o.at["ice-wss"]) > 0 && files.Cert == "" {
 		return usagef("--ice-ssl and --ice-wss need --ice-tls-cert and --ice-tls-key, or those of the node: --tls-cert, --tls-key and --tls-ca")
 	}
+	for _, name := range []string{"ice-ssl", "ice-wss"} {
+		if at := firstExternal(o.at[name]); at != "" && o.admitsNobody(o.IceService.Communicator, name) {
+			return usagef("--%s %s can be reached from other machines, but no CA verifies its clients: %s", name, at, caOrList(name))
+		}
+	}
 	return nil
 }
 

@@ -63,7 +63,7 @@ func (o *options) anonymousAccess(v *fsm.View, name string, from remoteRanges) (
 				"remove --insecure=" + name + ", or run floe token add root --role cluster"
 		}
 	case "ice", "ice-ws", "ice-ssl", "ice-wss":
-		if usesIceTLS(name) && requiresCertificate(o.IceService.Communicator) {
+		if usesIceTLS(name) && o.requiresCertificate(o.IceService.Communicator, name) {
 			return "", ""
 		}
 		return o.anonymousIce(v, from, off)
@@ -132,7 +132,7 @@ func (o *options) adminWarnings() (warnings []string) {
 		for _, e := range adapter.Endpoints {
 			from := o.remoteClients(IceListener(e.Type))
 			if firstExternal([]string{o.addressOf(e)}) == "" || len(from) == 0 ||
-				e.Secure() && requiresCertificate(o.IceAdmin.Communicator) {
+				e.Secure() && o.requiresCertificate(o.IceAdmin.Communicator, IceListener(e.Type)) {
 				continue
 			}
 			warnings = append(warnings, fmt.Sprintf(
@@ -145,8 +145,6 @@ func (o *options) adminWarnings() (warnings []string) {
 }
 
 func usesIceTLS(listener string) bool { return listener == "ice-ssl" || listener == "ice-wss" }
-
-func requiresCertificate(c iceconfig.Communicator) bool { return c.SSL != nil && c.SSL.VerifyPeer == 2 }
 
 // remoteRanges are address ranges that include other hosts.
 type remoteRanges []netip.Prefix

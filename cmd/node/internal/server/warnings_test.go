@@ -25,6 +25,9 @@ func TestListenerWarnings(t *testing.T) {
 	insecure := func(c *Config) { c.Insecure = []string{"http", "nats"} }
 	ice := func(rules string) func(*Config) { return func(c *Config) { c.IceAllow = rules } }
 	rmr := func(rules string) func(*Config) { return func(c *Config) { c.RMRAllow = rules } }
+	ownList := func(c *Config) {
+		c.AllowFromFor = map[string][]netip.Prefix{"ice-ssl": {netip.MustParsePrefix("10.9.0.0/16")}}
+	}
 	const allIce = " accepts anonymous changes, subscriptions and events from "
 	for name, tt := range map[string]struct {
 		change    func(*Config)
@@ -38,8 +41,8 @@ func TestListenerWarnings(t *testing.T) {
 		"TLS": {listeners: strings.Join(ListenerNames, " "), want: []string{
 			"--ice" + allIce + "10.0.0.0/24; close it with --ice off, or restrict it with " +
 				"--ice-allow 'change,subscribe,publish=cert'",
-			"--ice-ssl" + allIce + "any host", "--ice-ws" + allIce + "10.", "--ice-wss" + allIce + "any host",
-			"--rmr ", "--rmr-topics ", "--rtg ", "--nbi "}},
+			"--ice-ws" + allIce + "10.", "--rmr ", "--rmr-topics ", "--rtg ", "--nbi "}},
+		"own list of ssl":         {change: ownList, listeners: "ice-ssl ice-wss", want: []string{"--ice-ssl" + allIce + "10.9.0.0/16;"}},
 		"TLS with exceptions":     {change: insecure, listeners: "http nats", want: []string{"--nats ", "--http "}},
 		"exceptions with tokens":  {change: insecure, tokens: true, listeners: "http nats"},
 		"bound to loopback":       {change: func(c *Config) { c.Bind = "127.0.0.1" }, listeners: "ice ice-ssl rmr"},
@@ -48,7 +51,7 @@ func TestListenerWarnings(t *testing.T) {
 		"suggested Ice rule":      {change: ice("change,subscribe,publish=cert"), listeners: "ice ice-ssl"},
 		"Ice rule for changes":    {change: ice("change=none"), listeners: "ice", want: []string{"--ice accepts anonymous subscriptions and events"}},
 		"one Ice operation open":  {change: ice("change,subscribe,publish=none; destroy=10.0.0.7/32"), listeners: "ice", want: []string{"--ice accepts anonymous changes from"}},
-		"Ice rule outside ranges": {change: ice("change,subscribe,publish=127.0.0.0/8,10.9.0.0/16"), listeners: "ice ice-ssl", want: []string{"--ice-ssl"}},
+		"Ice rule outside ranges": {change: func(c *Config) { ownList(c); c.IceAllow = "change,subscribe,publish=127.0.0.0/8,10.9.0.0/16" }, listeners: "ice ice-ssl", want: []string{"--ice-ssl"}},
 		"suggested RMR rule":      {change: rmr("*=none"), listeners: "rmr rmr-topics"},
 		"one RMR type open":       {change: rmr("*=none; 7=any"), listeners: "rmr", want: []string{"--rmr "}},
 		"Ice admin object": {change: func(c *Config) {
