@@ -211,7 +211,7 @@ func TestReadOnALaggingNodeUsesTheCurrentGrant(t *testing.T) {
 	}
 }
 
-func TestStartingNodeWaitsBeforeItRefusesAToken(t *testing.T) {
+func TestStartingNodeWaitsBeforeItDecidesOnAToken(t *testing.T) {
 	for _, test := range []struct {
 		request, secret string
 		stuck           error
@@ -220,7 +220,8 @@ func TestStartingNodeWaitsBeforeItRefusesAToken(t *testing.T) {
 		{"GET /v1/topics?stale=1", "new", nil, 200},
 		{"GET /v1/topics?stale=1", "wrong", nil, 401},
 		{"GET /v1/topics?stale=1", "new", errorf(api.NotReady, "starting"), 503},
-		{"GET /v1/topics?stale=1", "old", errorf(api.NotReady, "starting"), 200},
+		{"GET /v1/topics?stale=1", "old", errorf(api.NotReady, "starting"), 503},
+		{"GET /v1/status?stale=1", "old", errorf(api.NotReady, "starting"), 200},
 		{"POST /v1/events", "old", errorf(api.NotReady, "starting"), 503},
 	} {
 		s, l := laggingServer(t, fsm.SetToken{Token: fsm.Token{Name: "new", Role: fsm.RoleRead, Hash: fsm.HashToken("new")}})
@@ -229,6 +230,13 @@ func TestStartingNodeWaitsBeforeItRefusesAToken(t *testing.T) {
 		if got := statusOf(s.Handler(), test.request, test.secret, briefly); got != test.want {
 			t.Errorf("%+v: %d", test, got)
 		}
+	}
+}
+
+func TestStartingNodeServesNoStaleReadToATokenThatWasRemovedWhileItWasDown(t *testing.T) {
+	s, _ := laggingServer(t, fsm.DropToken{Name: "old"})
+	if got := statusOf(s.Handler(), "GET /v1/backup?stale=1", "old"); got != http.StatusUnauthorized {
+		t.Errorf("status = %d, want 401", got)
 	}
 }
 

@@ -22,6 +22,11 @@ func (p *replica) admit(info *requestInfo) error {
 		kind = standing.Inspection
 	case e.role == fsm.RolePublish:
 		kind = standing.Event
+	case p.standing.Now().Phase == standing.Starting && stale(info.request) && info.control.Required(p.View()):
+		// The token, or the node itself, may have been removed while the node was down. Wait for the start, as events do.
+		if err := p.awaitStart(info.request); err != nil {
+			return err
+		}
 	}
 	if p.standing.Now().Decide(kind) == standing.Serve && info.authorize() == nil {
 		return nil // the usual case needs no timer
@@ -45,6 +50,16 @@ func (p *replica) admit(info *requestInfo) error {
 		denial.Elsewhere = true // without a leader the refusal stands, but another node may know the token
 	}
 	return err
+}
+
+// awaitStart waits until the node has caught up or given that up. It fails if the request's time ends first.
+func (p *replica) awaitStart(r *http.Request) error {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
+	defer cancel()
+	if err := standing.Await(ctx, p.standing, standing.Event); ctx.Err() != nil {
+		return err
+	}
+	return nil
 }
 
 // checkFormer refuses, on a former member, each request that is not about the node itself. Not every handler consults the
