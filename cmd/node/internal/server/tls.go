@@ -29,7 +29,7 @@ func (o *options) checkTLS() error {
 		}
 	}
 	if (o.TLS.Cert == "") != (o.TLS.CA == "") {
-		return usagef("--tls-cert needs --tls-ca, and vice versa; use --ice-tls-ca for CAs that only verify ssl subscribers")
+		return usagef("--tls-cert needs --tls-ca, and vice versa; use --ice-tls-ca for CAs that only verify ssl clients and subscribers")
 	}
 	if o.TLS.Clusters != "" && o.TLS.Cert == "" {
 		return usagef("--clusters-ca needs --tls-cert, --tls-key and --tls-ca")

@@ -120,7 +120,8 @@ func nodeSettings(c *server.Config) []setting {
 			help: "limit of connections to each Ice, RMR and HTTP listener from one non-loopback address"},
 		{name: "allow-from", to: &c.AllowFrom, value: flagvalue.AddingUp(newAllowFrom(), ";"),
 			help: "admit `CIDR[,...]` to plaintext Ice, NATS, RMR, --nbi and --metrics; " +
-				"any listener can have its own list, as in '10.0.0.0/24; nbi=10.0.0.7'"},
+				"any listener can have its own list, as in '10.0.0.0/24; nbi=10.0.0.7', and that of ice-ssl or ice-wss " +
+				"admits clients without a certificate"},
 		{name: "allow-host", to: &c.AllowHosts, value: flagvalue.AddingUp(flagvalue.HostNames(), ","),
 			help: "let --http, --nbi and --metrics on loopback accept `NAME[,...]` as Host, " +
 				"besides this machine's; * for any"},
@@ -269,7 +270,7 @@ func iceSettings(c *server.Config) []setting {
 			help: "use the certificate in `FILE` for Ice, instead of --tls-cert"},
 		{name: "ice-tls-key", to: &c.IceTLS.Key, value: flagvalue.Text(""), help: "read the private key of --ice-tls-cert from `FILE`"},
 		{name: "ice-tls-ca", to: &c.IceTLS.CA, value: flagvalue.Text(""),
-			help: "trust the CAs in `FILE` for ssl subscribers, instead of --tls-ca"},
+			help: "trust the CAs in `FILE` for ssl clients and subscribers, instead of --tls-ca"},
 	}
 }
 
