@@ -23,13 +23,14 @@ import (
 func TestDurableGroupWithTLSTokensAndDeny(t *testing.T) {
 	t.Parallel()
 	s := startGroupSite(t, "orders.answers", "orders.term", "orders.eu.new", "orders.us.new", "orders.ice", "orders.linked",
-		"orders.drain", "orders.js", "orders.failover")
+		"orders.drain", "orders.js", "orders.read", "orders.failover")
 	for _, sub := range []struct {
 		name string
 		run  func(*testing.T)
 	}{
 		{"Ack, AckSync and Nak", s.testAnswers},
 		{"Term and failed replay", s.testTermAndReplay},
+		{"role read", s.testRoleRead},
 		{"wildcards", s.testWildcards},
 		{"Ice publisher and link", s.testIcePublisherAndLink},
 		{"Ice client named like the group", s.testIceNamesake},
@@ -38,6 +39,32 @@ func TestDurableGroupWithTLSTokensAndDeny(t *testing.T) {
 		{"killed node", s.testKilledNode},
 	} {
 		t.Run(sub.name, sub.run)
+	}
+}
+
+func (s *groupSite) testRoleRead(t *testing.T) {
+	const topic = "orders.read"
+	n1, n2 := s.Nodes[0], s.Nodes[1]
+	reader := s.connect(t, n2, strings.TrimSpace(n2.Must("token", "add", "laptop", "--subscribe", topic)))
+	refused := []groupWorker{joinGroup(reader, topic), joinGroup(reader, "orders.*")}
+	if err := reader.LastError(); !errors.Is(err, nats.ErrPermissionViolation) {
+		t.Errorf("the reader's error is %v, want a violation", err)
+	}
+
+	s.publish(t, n1, topic, numbered(20)...)
+	waitGroupBacklog(t, n1, topic, 20)
+	if o := n1.Floe("status", "--check"); o.Exit != 1 || !strings.Contains(o.Stdout, "token:laptop has the role read") {
+		t.Errorf("want a problem that names the reader: %v", o)
+	}
+
+	w := s.goWorker(t, n2, topic)
+	w.finish(numbered(20)...)
+	w.expectDone(n1, topic)
+	reader.flush()
+	for _, member := range refused {
+		if count, _, _ := member.Pending(); count != 0 {
+			t.Errorf("the reader got %d events on %s", count, member.Subject)
+		}
 	}
 }
 

@@ -17,7 +17,7 @@ func TestEachPublicCodeHasOneSeriesThatOnlyItRaises(t *testing.T) {
 			"app_unreachable", "certificate", "delivery_stuck", "events_failed", "events_lost", "events_stranded", "membership",
 			"node", "relay", "ric_inventory", "routes", "spool", "status_hangs",
 		},
-		"floe_warning": {"advice", "backlog", "discarded", "expiring", "standby"},
+		"floe_warning": {"advice", "backlog", "denied", "discarded", "expiring", "standby"},
 	}
 	for _, raised := range finding.Table() {
 		got := gathered(t, Snapshot{View: fsm.New(fsm.Config{}).View(), Findings: finding.Of(raised.Code, "one", "two")})
