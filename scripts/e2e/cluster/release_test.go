@@ -286,7 +286,7 @@ func (r release) write(t *testing.T) {
 	}
 	files["sensors.token"] = n.Must("token", "add", "sensors", "--publish", "A", "--subscribe", "plant.*.temp")
 	n.Must("access", "grant", "127.0.0.0/8", "--subscribe", ">")
-	n.Must("access", "grant", "cert:gone")
+	n.Must("access", "grant", "192.0.2.0/24")
 	n.Must("create", "A", "B", "C", "gone", "")
 	n.Must("link", "A", "B")
 	n.Must("link", "B", "C", "-3")
@@ -327,7 +327,7 @@ func (r release) write(t *testing.T) {
 	}
 	n.Must("create", "after the snapshot")
 	n.Must("access", "grant", "cert:lab", "--manage", "lab.>")
-	n.Must("access", "revoke", "cert:gone")
+	n.Must("access", "revoke", "192.0.2.0/24") // under deny, that widens nothing
 	n.Must("policy", "set", "robot.*.cmd", "--max-age", "2500ms")
 	n.Must("policy", "remove", "gone.>")
 	n.Must("cert", "revoke", strings.Repeat("5a", 16))

@@ -12,6 +12,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/suite/check"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 	"floe/transport/ice/proto"
 )
 
@@ -268,7 +269,17 @@ func grantRecord(c recordClient, number, variant int) record {
 		Publish: []string{recordName(variant)}, Subscribe: []string{recordHub}, Manage: []string{recordName(number)}}}
 	return record{name: g.Who, value: g.Permissions,
 		set:    func() error { return errorOf(c.SetGrant(c.ctx, g, false)) },
-		remove: func() error { return errorOf(c.RevokeGrant(c.ctx, g.Who, false)) }}
+		remove: func() error { return c.revokeGrant(g.Who) }}
+}
+
+// revokeGrant removes a grant even if that widens access. A node of v0.14.0 or older refuses the parameter that permits
+// that, and widens without it.
+func (c recordClient) revokeGrant(who string) error {
+	_, err := c.RevokeGrantWith(c.ctx, who, false, client.RemovalOptions{AllowWidening: true})
+	if kindOf(err) == api.BadRequest {
+		_, err = c.RevokeGrant(c.ctx, who, false)
+	}
+	return err
 }
 
 func listGrants(c recordClient, found foundFunc) error {
