@@ -19,6 +19,7 @@ const (
 	RICInventory   Code = "ric_inventory"
 	Relay          Code = "relay"
 	Certificate    Code = "certificate"
+	Reload         Code = "reload"
 	StatusHangs    Code = "status_hangs"
 )
 
@@ -124,6 +125,12 @@ var table = []Entry{
 		Meaning: "A node's certificate or CA is due for renewal, expired, revoked or unusable.",
 		Risk:    "Nodes and clients cannot connect once it is invalid.",
 		Remedy:  "Run `floe status`. Replace the file that it names; the node needs no restart.",
+	},
+	{
+		Code:    Reload,
+		Meaning: "A reload found a configuration that admits fewer clients, which only a start applies, or one that cannot start the node.",
+		Risk:    "The node serves clients that its configuration refuses, or its next start fails.",
+		Remedy:  "Run `floe status`, which names the setting. Restart the node, or correct the file and reload.",
 	},
 	{
 		Code:    StatusHangs,

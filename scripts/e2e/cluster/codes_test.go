@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -104,6 +105,17 @@ var codeCauses = map[finding.Code]func(*testing.T, *floetest.Node) (remedy func(
 		valid := harness.ReadFile(t, file)
 		harness.WriteFile(t, file, "garbage")
 		return func() { harness.WriteFile(t, file, valid) }
+	},
+	finding.Reload: func(t *testing.T, n *floetest.Node) func() {
+		file := harness.TempFile(t, "")
+		restartWithFlags(t, n, "--config", file)
+		harness.WriteFile(t, file, `ice-allow = "change=none"`)
+		n.Signal(syscall.SIGHUP)
+		waitUntil(t, "failing check that names the setting", func() bool {
+			o := n.Floe("status", "--check")
+			return o.Exit == 1 && strings.Contains(o.Stdout, "ice-allow has changed")
+		})
+		return func() { restartWithFlags(t, n, "--config", file) }
 	},
 	finding.StatusHangs: func(t *testing.T, n *floetest.Node) func() {
 		strandBacklog(t, n)

@@ -55,6 +55,8 @@ type Config struct {
 	Settings http.Settings
 	// Flags returns all flags for /debug/flags, without secrets.
 	Flags func() []api.Setting
+	// ReloadProblem, if set, returns the result of [Config.CheckReload] for the latest reload.
+	ReloadProblem func() string
 }
 
 // ListenerNames lists the listeners in display order.

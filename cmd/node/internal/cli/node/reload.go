@@ -16,6 +16,7 @@ import (
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/icebox"
+	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
 )
@@ -40,6 +41,8 @@ type configuration struct {
 	fixed map[string]string
 	// runtime holds the runtime settings of each launch.
 	runtime [][]api.Setting
+	// nodes holds the Config of each launch, without secrets and hooks.
+	nodes []server.Config
 }
 
 func configurationOf(flags *pflag.FlagSet, plan *iceconfig.Plan, launches []launch) configuration {
@@ -61,8 +64,22 @@ func configurationOf(flags *pflag.FlagSet, plan *iceconfig.Plan, launches []laun
 	}
 	for _, l := range launches {
 		c.runtime = append(c.runtime, (&liveSettings{flags: l.Flags}).List())
+
+		node := ConfigOf(l.Flags)
+		l.Complete(&node)
+		c.nodes = append(c.nodes, node)
 	}
 	return c
+}
+
+// problemOf returns the status problem of a node that runs with inForce once a reload has found c, or "".
+func (c configuration) problemOf(inForce server.Config) string {
+	for _, next := range c.nodes {
+		if next.IceService.Name == inForce.IceService.Name {
+			return inForce.CheckReload(next)
+		}
+	}
+	return "the reloaded configuration lacks the service that this node still runs; " + server.ReloadRemedy
 }
 
 func changedKeys(before, after map[string]string) []string {
@@ -81,13 +98,26 @@ type reloader struct {
 
 	mu       sync.Mutex
 	settings map[*icebox.Launch]*liveSettings // of the latest node of each launch
+	// problems is by launch. It outlasts a node, because IceBox's service manager restarts one with its old Config.
+	problems []string
 }
 
+// newReloader also gives each launch's Config its ReloadProblem.
 func newReloader(std command.Process, given *pflag.FlagSet, plan *iceconfig.Plan, launches []launch) *reloader {
-	return &reloader{
+	r := &reloader{
 		std: std, given: given, iceFiles: strings.Split(plan.Files, ","), launches: launches,
 		inForce: configurationOf(given, plan, launches), settings: map[*icebox.Launch]*liveSettings{},
+		problems: make([]string, len(launches)),
 	}
+
+	for i, l := range launches {
+		l.Config.ReloadProblem = func() string {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			return r.problems[i]
+		}
+	}
+	return r
 }
 
 func (r *reloader) attach(l *icebox.Launch, settings *liveSettings) {
@@ -115,11 +145,21 @@ func (r *reloader) reload(ctx context.Context, log hclog.Logger) {
 		log.Error("cannot reload the configuration; no setting has changed", "error", err)
 		return
 	}
+
+	r.recordProblems(next)
 	if len(next.runtime) == len(r.launches) { // a new or removed service needs a restart
 		r.apply(log, next)
 	}
 	if keys := changedKeys(r.inForce.fixed, next.fixed); len(keys) > 0 {
 		log.Warn("changed settings need a restart", "keys", strings.Join(keys, ",")) // the values may be secret
+	}
+}
+
+func (r *reloader) recordProblems(next configuration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, inForce := range r.inForce.nodes {
+		r.problems[i] = next.problemOf(inForce)
 	}
 }
 

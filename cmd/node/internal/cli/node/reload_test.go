@@ -13,10 +13,11 @@ import (
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/icebox"
 	"floe/transport/http/api"
 )
 
-// reloadable is an open node that has a configuration file.
+// reloadable is a node that has a configuration file.
 type reloadable struct {
 	t        *testing.T
 	path     string
@@ -25,12 +26,22 @@ type reloadable struct {
 }
 
 func openReloadable(t *testing.T, fileFlag, content string, args ...string) *reloadable {
+	n := planReloadable(t, fileFlag, content, slices.Concat(clitest.FreePorts, args)...)
+	node, err := openNode(t.Context(), n.launch(), n.settings)
+	n.check(err)
+	t.Cleanup(node.Close)
+	n.reloader.attach(n.launch(), n.settings)
+	return n
+}
+
+// planReloadable opens no node, so its configuration can name any address.
+func planReloadable(t *testing.T, fileFlag, content string, args ...string) *reloadable {
 	n := &reloadable{t: t, path: clitest.WriteTemp(t, "settings", content)}
 	std := clitest.Process()
 	std.Err = t.Output()
 	c := &command.Call{Flags: NewStartFlags()}
 	c.Flags.Var(flagvalue.Text(""), "config", "")
-	n.check(c.Flags.Parse(slices.Concat(clitest.FreePorts, args, []string{fileFlag, n.path, "--data", t.TempDir()})))
+	n.check(c.Flags.Parse(slices.Concat(args, []string{fileFlag, n.path, "--data", t.TempDir()})))
 	_, err := applySettings(c.Flags, std)
 	n.check(err)
 	plan, err := loadIceConfig(t.Context(), std, c, c.Text("ice-config"))
@@ -40,10 +51,6 @@ func openReloadable(t *testing.T, fileFlag, content string, args ...string) *rel
 	n.check(l.configure(std))
 	n.reloader = newReloader(std, c.Flags, plan, launches)
 	n.settings = &liveSettings{flags: l.Flags}
-	node, err := openNode(t.Context(), l.Launch, n.settings)
-	n.check(err)
-	t.Cleanup(node.Close)
-	n.reloader.attach(l.Launch, n.settings)
 	return n
 }
 
@@ -69,6 +76,19 @@ func (n *reloadable) reload(want ...string) string {
 	}
 	return got.String()
 }
+
+// wantProblem reloads a content, and requires a problem with that part, or none if the part is "".
+func (n *reloadable) wantProblem(content, part string) {
+	n.t.Helper()
+	n.write(content)
+	n.reload()
+	got := n.launch().Config.ReloadProblem()
+	if (got == "") != (part == "") || !strings.Contains(got, part) {
+		n.t.Errorf("after\n%s\nthe problem is %q, want %q", content, got, part)
+	}
+}
+
+func (n *reloadable) launch() *icebox.Launch { return n.reloader.launches[0].Launch }
 
 func TestReloadAppliesRuntimeSettingsAndNamesTheOthers(t *testing.T) {
 	const atStart = "queue-events = 5\ntiming = 'wan'\n"
@@ -106,4 +126,65 @@ func TestReloadReadsIceProperties(t *testing.T) {
 	n.reload("keys=IceStorm.Flush.Timeout\n", "{log-level debug}")
 	n.write(service + "Floe.Timing=slow\n")
 	n.reload("cannot reload", "{log-level debug}")
+}
+
+func TestReloadThatAdmitsFewerClientsIsAProblemUntilItIsUndone(t *testing.T) {
+	const (
+		exposed = "bind = '10.0.0.1'; peer = '127.0.0.1:7400'; insecure = 'http'; "
+		listed  = exposed + "allow-from = '10.0.0.0/16'; "
+		ssl     = listed + "ice-ssl = ':10001'; ice-tls-cert = 'a'; ice-tls-key = 'b'; ice-tls-ca = 'c'; "
+	)
+	with := func(settings, list string) string { return strings.Replace(settings, "10.0.0.0/16", list, 1) }
+	for name, c := range map[string]struct{ before, after, want string }{
+		"narrower range":       {listed, with(listed, "10.0.0.0/24"), "(allow-from is narrower for ice, rmr, rmr-topics, rtg); restart floe"},
+		"other range":          {listed, with(listed, "10.1.0.0/16"), "allow-from is narrower"},
+		"narrower own list":    {listed, with(listed, "10.0.0.0/16;rmr=10.0.0.7"), "narrower for rmr)"},
+		"first list":           {listed, with(listed, "10.0.0.0/16;http=10.0.0.0/8"), "narrower for http)"},
+		"removed wider list":   {with(listed, "10.0.0.0/16;rtg=10.0.0.0/8"), listed, "narrower for rtg)"},
+		"removed list of ssl":  {with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), ssl, "narrower for ice-ssl)"},
+		"new ice-allow":        {"", "ice-allow = 'change=none'", "ice-allow has changed"},
+		"changed rmr-allow":    {"rmr-allow = '1=none'", "rmr-allow = '*=none'", "rmr-allow has changed"},
+		"listener off":         {"", "ice = 'off'", "(the listener ice is off)"},
+		"listener omitted":     {listed, listed + "listeners = 'peer,http,ice,rmr,rmr-topics'", "(the listener rtg is off)"},
+		"listener on loopback": {listed, listed + "ice = '127.0.0.1:10000'", "(the listener ice leaves 10.0.0.1:10000)"},
+		"TLS":                  {"", "tls-cert = 'a'; tls-key = 'b'; tls-ca = 'c'", "(the listener peer has TLS; the listener http has TLS)"},
+		"contradiction":        {listed, with(listed, "ice=10.0.0.7"), "cannot start this node; correct it and reload: --rmr"},
+
+		"wider range":           {listed, with(listed, "10.0.0.0/8"), ""},
+		"further range":         {listed, with(listed, "192.168.0.0/24,10.0.0.0/16"), ""},
+		"removed list of http":  {with(listed, "10.0.0.0/16;http=10.0.0.7"), listed, ""},
+		"removed loopback":      {with(listed, "10.0.0.0/16,127.0.0.0/8"), listed, ""},
+		"list without exposure": {"", "allow-from = 'http=10.0.0.7'", ""},
+		"removed rules":         {"ice-allow = 'change=none'; rmr-allow = '*=none'", "", ""},
+		"spaces in rules":       {"rmr-allow = '1,2=none'", "rmr-allow = '1, 2 = none'", ""},
+		"listener on":           {listed, listed + "nats = ':4222'", ""},
+		"wildcard address":      {listed, listed + "ice = '0.0.0.0:10000'", ""},
+		"leaving loopback":      {"", listed, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			before, after := strings.ReplaceAll(c.before, "; ", "\n"), strings.ReplaceAll(c.after, "; ", "\n")
+			n := planReloadable(t, "--config", before)
+			n.wantProblem(after, c.want)
+			n.wantProblem("unreadable =", c.want)
+			n.wantProblem(before, "")
+		})
+	}
+}
+
+func TestReloadInPlaceOfIceBoxReportsFewerClients(t *testing.T) {
+	const (
+		first   = "IceBox.Service.A=IceStormService,37:createIceStorm\nA.Transient=1\nA.TopicManager.Endpoints=tcp -h 127.0.0.1 -p 9000\n"
+		publish = "A.Publish.Endpoints=tcp -p 9001\n"
+		admin   = "Ice.Admin.InstanceName=box\nIce.Admin.Endpoints=tcp -p 9002\n"
+	)
+	n := planReloadable(t, "--ice-config", first+publish, "--icebox")
+	n.wantProblem(first+publish+"Floe.AllowFrom=10.0.0.0/24", "allow-from is narrower for ice)")
+	n.wantProblem(first+"A.Publish.Endpoints=tcp -h 127.0.0.1 -p 9001", "the listener ice leaves :9001")
+	n.wantProblem(strings.ReplaceAll(first+publish, "A", "B"), "lacks the service")
+	n.wantProblem(first+publish+admin, "")
+
+	const local = first + "A.Publish.Endpoints=tcp -h 127.0.0.1 -p 9001\n"
+	n = planReloadable(t, "--ice-config", local+admin, "--icebox")
+	n.wantProblem(local+admin+"Floe.AllowFrom=10.0.0.0/24", "allow-from is narrower for ice)")
+	n.wantProblem(local, "the listener ice leaves :9002")
 }
