@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/scripts/peers"
 )
@@ -40,9 +41,9 @@ func admitted(t *testing.T, from, to, send string) bool {
 
 func TestIceBoxAccessBeyondLoopback(t *testing.T) {
 	t.Parallel()
-	inOwnNetwork(t, func() {
+	harness.InOwnNetwork(t, func() {
 		for _, ip := range []string{"10.9.0.1", "10.9.0.2", "10.9.0.3", "10.9.0.4", "10.9.0.5", "10.9.0.6", stranger} {
-			runTool(t, "ip", "address", "add", ip+"/32", "dev", "lo")
+			harness.RunTool(t, "ip", "address", "add", ip+"/32", "dev", "lo")
 		}
 		t.Run("endpoints", endpointsDecideAccess)
 		t.Run("older data", olderDataStaysOnLoopback)

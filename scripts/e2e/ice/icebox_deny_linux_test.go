@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
@@ -14,10 +15,10 @@ import (
 func TestDenyKeepsTheSubscribersOfIceBoxInAGrantedNetwork(t *testing.T) {
 	needs.Tool(t, "icebox")
 	t.Parallel()
-	inOwnNetwork(t, func() {
+	harness.InOwnNetwork(t, func() {
 		const count = 3000
 		for _, ip := range []string{"10.1.0.1", "10.1.0.50", stranger} {
-			runTool(t, "ip", "address", "add", ip+"/32", "dev", "lo")
+			harness.RunTool(t, "ip", "address", "add", ip+"/32", "dev", "lo")
 		}
 		ssl := sslIdentities(t, "app")("app")
 		ssl = append(ssl, "--Ice.Default.Protocol=tcp")

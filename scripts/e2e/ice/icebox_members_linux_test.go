@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/scripts/peers"
 	"floe/transport/http/api"
@@ -29,13 +30,13 @@ type listedReplicas struct {
 
 // withListedReplicas runs a test in its own network, because the peer port admits every loopback address.
 func withListedReplicas(t *testing.T, program string, test func(r *listedReplicas)) {
-	inOwnNetwork(t, func() {
+	harness.InOwnNetwork(t, func() {
 		r := &listedReplicas{t: t, program: program}
 		for id := range r.ips {
 			r.ips[id] = fmt.Sprint("10.9.0.", 10+id)
 			r.http[id] = floetest.NewIP(t) + ":" + floetest.HTTPPort
 			r.dirs[id] = t.TempDir()
-			runTool(t, "ip", "address", "add", r.ips[id]+"/32", "dev", "lo")
+			harness.RunTool(t, "ip", "address", "add", r.ips[id]+"/32", "dev", "lo")
 		}
 		test(r)
 	})

@@ -42,7 +42,7 @@ func (r listedReplicas) writeFormerHosts(release string) {
 	for _, id := range []int{0, 1, 3} {
 		r.running[id].Kill()
 	}
-	runTool(r.t, "tar", "-czf", releaseDir+release+".hosts.tar.gz", "-C", dir, ".")
+	harness.RunTool(r.t, "tar", "-czf", releaseDir+release+".hosts.tar.gz", "-C", dir, ".")
 }
 
 func TestReleaseFormerHostLearnsOfItsRemoval(t *testing.T) {
@@ -59,7 +59,7 @@ func TestReleaseFormerHostLearnsOfItsRemoval(t *testing.T) {
 		for _, archive := range archives {
 			dir := t.TempDir()
 			r.keepDataIn(dir)
-			runTool(t, "tar", "-xzf", archive, "-C", dir)
+			harness.RunTool(t, "tar", "-xzf", archive, "-C", dir)
 			r.start("013", 0, 1, 3)
 			r.create("c", 0, 1, 3)
 			awaitTopics(t, r.at(0), "a b c")

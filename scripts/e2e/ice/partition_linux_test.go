@@ -3,11 +3,8 @@ package ice
 import (
 	"crypto/rand"
 	"fmt"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -17,33 +14,6 @@ import (
 	"floe/scripts/peers"
 )
 
-// inOwnNetwork runs the calling test again in a new network namespace, and calls body there.
-func inOwnNetwork(t *testing.T, body func()) {
-	const inside = "FLOE_TEST_OWN_NETWORK"
-	if os.Getenv(inside) == t.Name() {
-		runTool(t, "ip", "link", "set", "lo", "up")
-		body()
-		return
-	}
-	needs.Root(t, "a network namespace")
-	needs.Tool(t, "ip")
-	needs.Tool(t, "nft")
-	peers.Program(t) // a skip inside the namespace would look like a pass
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=10m")
-	cmd.Env = append(os.Environ(), inside+"="+t.Name(), "FLOE_TEST_BINARY="+floetest.Binary())
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v:\n%s", err, out)
-	}
-}
-
-func runTool(t *testing.T, args ...string) {
-	t.Helper()
-	if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-		t.Fatalf("%q: %v: %s", args, err, out)
-	}
-}
-
 // cutOff drops all packets to and from the listeners of Ice endpoints, until heal is called.
 func cutOff(t *testing.T, endpoints ...string) (heal func()) {
 	var listeners []string
@@ -51,15 +21,15 @@ func cutOff(t *testing.T, endpoints ...string) (heal func()) {
 		listeners = append(listeners, fmt.Sprintf("%s . %d", e.Host, e.Port))
 	}
 	table := "cut" + rand.Text()
-	runTool(t, "nft", fmt.Sprintf(`table ip %s { chain input { type filter hook input priority 0;
+	harness.RunTool(t, "nft", fmt.Sprintf(`table ip %s { chain input { type filter hook input priority 0;
 		ip daddr . tcp dport { %s } drop; ip saddr . tcp sport { %[2]s } drop; }; }`, table, strings.Join(listeners, ", ")))
-	return func() { runTool(t, "nft", "delete", "table", "ip", table) }
+	return func() { harness.RunTool(t, "nft", "delete", "table", "ip", table) }
 }
 
 func TestNetworkCuts(t *testing.T) {
 	needs.Heavy(t)
 	t.Parallel()
-	inOwnNetwork(t, func() {
+	harness.InOwnNetwork(t, func() {
 		runConcurrently(t, map[string]func(*testing.T){
 			"subscribers":         func(t *testing.T) { differential(t, cutSubscribers) },
 			"publishers":          func(t *testing.T) { differential(t, cutPublishers) },

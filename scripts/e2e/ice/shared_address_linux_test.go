@@ -15,8 +15,8 @@ import (
 func TestLinksReachANamesakeThatSharesAnAddress(t *testing.T) {
 	needs.Soak(t, "links")
 	t.Parallel()
-	inOwnNetwork(t, func() {
-		runTool(t, "ip", "address", "add", "172.17.0.1/32", "dev", "lo")
+	harness.InOwnNetwork(t, func() {
+		harness.RunTool(t, "ip", "address", "add", "172.17.0.1/32", "dev", "lo")
 		const shared = ":tcp -h 172.17.0.1 -p 10000"
 		const manager = "tcp -h 127.0.0.9 -p 9999"
 		dir := t.TempDir()
