@@ -141,7 +141,7 @@ func TestGrantChangesApplyToOpenConnectionsOfEveryProtocol(t *testing.T) {
 		before := s.subscribed("listener")
 		verb, argument, _ := strings.Cut(step[0], " ")
 		for _, who := range []string{"cert:team", "127.0.0.0/8"} {
-			args := map[string][]string{"grant": {who, "--publish", argument, "--subscribe", argument}, "revoke": {who}, "default": {argument}}
+			args := map[string][]string{"grant": {who, "--publish", argument, "--subscribe", argument}, "revoke": {who, "--allow-widening"}, "default": {argument}}
 			s.admin(append([]string{"access", verb}, args[verb]...)...)
 		}
 		s.wantPublishes(step[0], publishers, step[1])
