@@ -52,8 +52,8 @@ func (o *options) narrowedBy(next *options) (changes []string) {
 	return changes
 }
 
-// closedBy describes how next closes a listener, one of its addresses beyond loopback, or its plaintext. It returns "" if
-// next does none of that.
+// closedBy describes how next closes a listener, one of its addresses beyond loopback, or its use without TLS or a
+// certificate. It returns "" if next does none of that.
 func (o *options) closedBy(next *options, name string) string {
 	before, after := o.addressesWithAdmin(name), next.addressesWithAdmin(name)
 	if len(before) == 0 {
@@ -63,27 +63,29 @@ func (o *options) closedBy(next *options, name string) string {
 		return "the listener " + name + " is off"
 	}
 
-	if closed := firstExternal(slices.DeleteFunc(before, func(at string) bool { return listensAt(after, at) })); closed != "" {
-		return "the listener " + name + " leaves " + closed
+	closed := slices.DeleteFunc(slices.Clone(before), func(at string) bool { return listensAt(after, at) })
+	if at := firstExternal(closed); at != "" {
+		return "the listener " + name + " leaves " + at
 	}
+
 	if slices.Contains([]string{"peer", "http", "nats"}, name) && !o.encrypted(name) && next.encrypted(name) {
 		return "the listener " + name + " has TLS"
+	}
+	if firstExternal(before) != "" && !o.refusesAnonymous(name) && next.refusesAnonymous(name) {
+		return "allow-from or IceSSL.VerifyPeer no longer admits clients without a certificate to " + name
 	}
 	return ""
 }
 
 // losesRanges reports whether the allow-from of next takes a range from a listener that other machines can reach.
 func (o *options) losesRanges(next *options, name string) bool {
-	if firstExternal(o.addressesWithAdmin(name)) == "" {
-		return false
-	}
+	isExposed := firstExternal(o.addressesWithAdmin(name)) != ""
+	return isExposed && !coversRanges(next.admittedRanges(name), o.admittedRanges(name))
+}
 
-	// The own list of a flag's TLS listener also admits clients without a certificate, so its removal refuses them.
-	waivesCertificates := usesIceTLS(name) && len(o.at[name]) > 0
-	if waivesCertificates && !coversRanges(next.AllowFromFor[name], o.AllowFromFor[name]) {
-		return true
-	}
-	return !coversRanges(next.admittedRanges(name), o.admittedRanges(name))
+// refusesAnonymous reports whether a listener carries Ice over TLS, and requires certificates of other machines.
+func (o *options) refusesAnonymous(name string) bool {
+	return usesIceTLS(name) && o.requiresCertificate(o.IceService.Communicator, name)
 }
 
 // addressesWithAdmin is like addresses, but includes the endpoints of the Ice admin object and the service manager.
