@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -133,8 +134,8 @@ func (r *Records) Read(ctx context.Context, n Node) error {
 	return nil
 }
 
-// Finish reads the records on every node. It then removes the listeners, because floe status reports that they do not respond.
-// Other checks report a node that does not serve.
+// Finish reads the records on every node. It then removes what floe status reports: the listeners, which do not respond, and
+// its MEIDs, which may have no routes. Other checks report a node that does not serve.
 func (r *Records) Finish(ctx context.Context, nodes []Node) {
 	for _, n := range nodes {
 		_ = r.Read(ctx, n)
@@ -148,6 +149,19 @@ func (r *Records) Finish(ctx context.Context, nodes []Node) {
 			return err
 		}
 		return errorOf(c.RemoveListeners(ctx, listeners.Addresses))
+	})
+
+	_ = Retry(ctx, func() error {
+		var own []string
+		err := listMEIDs(recordClient{c, ctx, nodes[0], r}, func(name string, _ any) {
+			if strings.HasPrefix(name, check.RecordPrefix) {
+				own = append(own, name)
+			}
+		})
+		if err != nil || len(own) == 0 {
+			return err
+		}
+		return errorOf(c.DeleteMEIDs(ctx, own))
 	})
 }
 
