@@ -102,6 +102,7 @@ func TestRevokingANameOverTLSLocksOutNeitherAMemberNorTheCaller(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		ca := testca.New(t, "demo")
 		source, _ := testca.Trust(t, ca)
+		source.SetCluster("demo")
 		admin := ca.Client("admin", fsm.RoleCluster, time.Hour)
 		w := newFixture(t, func(c *floehttp.Config) {
 			c.TLS, c.Certificates = &tls.Config{}, source
