@@ -283,11 +283,14 @@ tests:
       - {series: 'floe_group_oldest_seconds{job="floe", instance="a", topic="T", group="idle"}', values: "0x40"}
       - {series: 'floe_group_workers{job="floe", instance="a", topic="T", group="idle"}', values: "0x40"}
       - {series: 'floe_group_oldest_seconds{job="floe", instance="hidden"}', values: "90x40"}
+      - {series: 'floe_group_oldest_seconds{job="floe", instance="deserted"}', values: "90x40"}
+      - {series: 'floe_group_workers{job="floe", instance="deserted"}', values: "0x40"}
     promql_expr_test:
       - expr: 'count by (alertname, group) (ALERTS{alertstate="firing", alertname=~"FloeGroup.*"})'
         eval_time: 5m
         exp_samples:
           - {labels: '{alertname="FloeGroupWithoutWorkers", group="absent"}', value: 1}
+          - {labels: '{alertname="FloeGroupWithoutWorkers"}', value: 1}
           - {labels: '{alertname="FloeGroupSlow", group="silent"}', value: 1}
           - {labels: '{alertname="FloeGroupSlow"}', value: 1}
 
