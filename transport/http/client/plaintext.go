@@ -108,7 +108,12 @@ func (c *Client) tryPlaintext(address string, req *http.Request) error {
 	if to, err := response.Location(); err == nil && to.Scheme == "https" && to.Path == check.URL.Path { // not a login page
 		return unreachable(address, "it redirects to TLS; give the address "+origin(to))
 	}
-	if response.Header.Get("Floe-TLS") == "true" {
+	return refuseMetricsPort(address, response.Header)
+}
+
+// refuseMetricsPort returns an error if the response to a health check came from the plaintext port of a node with TLS.
+func refuseMetricsPort(address string, h http.Header) error {
+	if h.Get("Floe-TLS") == "true" {
 		return unreachable(address, "it is the --metrics port of a node with TLS; give the node's HTTP port, and --tls-ca")
 	}
 	return nil

@@ -20,9 +20,8 @@ import (
 
 const secret = "floe-secret"
 
-// tappedClient returns a client with a token, and a flag that is set once the token is readable on a connection.
+// tappedClient returns a client, and a flag that is set once the secret is readable on a connection.
 func tappedClient(t *testing.T, config client.Config) (*client.Client, *atomic.Bool) {
-	config.Token = secret
 	c, exposed := client.New(config), new(atomic.Bool)
 	t.Cleanup(c.Close)
 	c.SetDial(func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -83,12 +82,19 @@ func TestNoCallSendsItsTokenInPlaintextToAServerThatExpectsTLS(t *testing.T) {
 		{"proxy that redirects to TLS", func(t *testing.T) []string {
 			return []string{serveEveryPath(t, redirectTo("https://"+node(t)))}
 		}, "it redirects to TLS; give the address https://"},
+		{"metrics port", func(t *testing.T) []string {
+			return []string{serveEveryPath(t, func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Floe-TLS", "true")
+				answerAnything(w, r)
+			})}
+		}, "give the node's HTTP port"},
 		{"proxy that cannot reach its node", func(t *testing.T) []string {
 			return []string{serveEveryPath(t, respond(502, ""))}
 		}, "a proxy answered 502"},
 	} {
 		memnet.Run(t, test.name, func(t *testing.T) {
-			c, exposed := tappedClient(t, client.Config{Addresses: test.addresses(t)})
+			addresses := test.addresses(t)
+			c, exposed := tappedClient(t, client.Config{Token: secret, Addresses: addresses})
 			for method := range reflect.TypeFor[*client.Client]().Methods() {
 				if method.Type.NumIn() < 2 || method.Type.In(1) != reflect.TypeFor[context.Context]() {
 					continue
@@ -99,10 +105,12 @@ func TestNoCallSendsItsTokenInPlaintextToAServerThatExpectsTLS(t *testing.T) {
 				}
 			}
 
-			_, err := c.Join(t.Context(), []string{"n1"}, secret)
+			_, err := c.Create(t.Context(), "A")
 			wantKind(t, err, api.Unreachable, test.wayOn)
-			if exposed.Load() {
-				t.Error("Join has sent the join token")
+
+			anonymous, exposed := tappedClient(t, client.Config{Addresses: addresses})
+			if _, err := anonymous.Join(t.Context(), []string{"n1"}, secret); err == nil || exposed.Load() {
+				t.Errorf("Join = %v, and has sent the join token: %t", err, exposed.Load())
 			}
 		})
 	}
@@ -112,7 +120,7 @@ func TestRedirectFromTLSToPlaintextIsNotFollowedWithAToken(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		proxy := serveWithTLS(t, memnet.Listen(t), redirectTo("http://"+serve(t, answerAnything)))
 		trusting := proxy.Client().Transport.(*http.Transport).TLSClientConfig
-		c, exposed := tappedClient(t, client.Config{Addresses: []string{proxy.URL}, TLS: trusting})
+		c, exposed := tappedClient(t, client.Config{Token: secret, Addresses: []string{proxy.URL}, TLS: trusting})
 
 		_, err := c.Topics(t.Context())
 		wantKind(t, err, api.Unreachable, "which would expose the token")
@@ -126,7 +134,7 @@ func TestPlaintextRedirectTakesNoTokenToANodeWithTLS(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		node := &watchedListener{Listener: memnet.Listen(t)}
 		serveWithTLS(t, node, answerAnything)
-		c, _ := tappedClient(t, client.Config{Addresses: []string{serve(t, redirectTo("http://"+node.Addr().String()))}})
+		c, _ := tappedClient(t, client.Config{Token: secret, Addresses: []string{serve(t, redirectTo("http://"+node.Addr().String()))}})
 
 		_, err := c.Topics(t.Context())
 		wantKind(t, err, api.Unreachable, "it speaks TLS")
@@ -181,7 +189,7 @@ func TestPlaintextServerGetsTheTokenAfterOneCheck(t *testing.T) {
 				with.Add(1)
 				answerAnything(w, r)
 			})
-			c, _ := tappedClient(t, client.Config{Addresses: []string{address}})
+			c, _ := tappedClient(t, client.Config{Token: secret, Addresses: []string{address}})
 
 			var calls sync.WaitGroup
 			for range 8 {
@@ -203,7 +211,7 @@ func TestNodeThatReturnsWithTLSGetsNoMoreTokens(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		plain := memnet.ServeHTTP(t, http.HandlerFunc(answerAnything))
 		address := plain.Listener.Addr().String()
-		c, exposed := tappedClient(t, client.Config{Addresses: []string{address}})
+		c, exposed := tappedClient(t, client.Config{Token: secret, Addresses: []string{address}})
 		_, err := c.Topics(t.Context())
 		mustSucceed(t, err)
 
