@@ -46,7 +46,7 @@ type host struct {
 
 	api    *client.Client // the administrator's
 	events *client.Stream // all events of T
-	// sink is the Ice object that clients subscribe. It is nil if no Ice listener is open.
+	// sink is the Ice object that clients subscribe. It is nil if the listener ice is closed.
 	sink *peers.Subscriber
 }
 
@@ -73,7 +73,8 @@ func startHost(t *testing.T, u setup) *host {
 	h.admin("routes", "load", harness.TempFile(t, "newrt|start\nmse|500|-1|topic:T\nnewrt|end|1\n"))
 	h.addClients()
 
-	if !u.closes("ice") {
+	if conn, err := net.Dial("tcp", h.address("ice")); err == nil { // also if the setup wants it closed
+		conn.Close()
 		// A subscriber starts only with a subscription. The chart's proxies have a name that does not resolve here.
 		h.sink = peers.Subscribe(t, h.iceAt(h.endpoint("ice"), principal{}), peers.CPP, "idle", "--identity", "sink", "--any",
 			"--endpoints", sinkEndpoint, "--topic-endpoints", h.endpoint("ice"))

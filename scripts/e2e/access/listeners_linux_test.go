@@ -72,7 +72,7 @@ func (u setup) want(c cell) string {
 	administrator := c.client == "cert:cluster" || c.client == "cert:node"
 	anonymous := c.client == "none" || c.client == "cert:foreign" // a certificate that no CA verifies counts as none
 	switch {
-	case u.closes(c.listener):
+	case slices.Contains(strings.Fields(u.closed), c.listener):
 		return ""
 	case u.deny && !administrator && c.want != "A":
 		return ""
@@ -82,10 +82,6 @@ func (u setup) want(c cell) string {
 		return "LSPC"
 	}
 	return c.want
-}
-
-func (u setup) closes(listener string) bool {
-	return slices.Contains(strings.Fields(u.closed), listener)
 }
 
 // TestListenersAdmitOnlyWhomTheySay tries every client at every listener from beyond loopback, and judges each
