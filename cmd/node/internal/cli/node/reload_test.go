@@ -130,9 +130,10 @@ func TestReloadReadsIceProperties(t *testing.T) {
 
 func TestReloadThatAdmitsFewerClientsIsAProblemUntilItIsUndone(t *testing.T) {
 	const (
-		exposed = "bind = '10.0.0.1'; peer = '127.0.0.1:7400'; insecure = 'http'; "
-		listed  = exposed + "allow-from = '10.0.0.0/16'; "
-		ssl     = listed + "ice-ssl = ':10001'; ice-tls-cert = 'a'; ice-tls-key = 'b'; ice-tls-ca = 'c'; "
+		exposed  = "bind = '10.0.0.1'; peer = '127.0.0.1:7400'; insecure = 'http'; "
+		listed   = exposed + "allow-from = '10.0.0.0/16'; "
+		localSSL = "ice-ssl = ':10001'; ice-tls-cert = 'a'; ice-tls-key = 'b'; ice-tls-ca = 'c'; "
+		ssl      = listed + localSSL
 	)
 	with := func(settings, list string) string { return strings.Replace(settings, "10.0.0.0/16", list, 1) }
 	for name, c := range map[string]struct{ before, after, want string }{
@@ -155,6 +156,7 @@ func TestReloadThatAdmitsFewerClientsIsAProblemUntilItIsUndone(t *testing.T) {
 		"further range":         {listed, with(listed, "192.168.0.0/24,10.0.0.0/16"), ""},
 		"removed list of http":  {with(listed, "10.0.0.0/16;http=10.0.0.7"), listed, ""},
 		"wider list of ssl":     {with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.0/8"), ""},
+		"ssl on loopback":       {localSSL + "allow-from = 'ice-ssl=10.0.0.7'", localSSL, ""},
 		"removed loopback":      {with(listed, "10.0.0.0/16,127.0.0.0/8"), listed, ""},
 		"list without exposure": {"", "allow-from = 'http=10.0.0.7'", ""},
 		"removed rules":         {"ice-allow = 'change=none'; rmr-allow = '*=none'", "", ""},
