@@ -53,7 +53,7 @@ To take all access away, use floe access grant WHO without a flag.`,
 				addAccessFlags(f)
 				command.AddWideningFlag(f, "remove the grant even if its principal gains access by that")
 			},
-			Example: "floe access revoke cert:dashboard",
+			Example: "floe access revoke cert:dashboard --allow-widening",
 			Run:     runAccessRevoke},
 		{Name: "default", Parent: "access", Args: "[allow|deny]", Max: 1, HasJSON: true, HasStale: true, ArgsChange: true,
 			Short: "show or set whether a principal without a grant has access",
