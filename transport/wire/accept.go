@@ -76,7 +76,7 @@ func (p *Port) open(accepted net.Conn, tcp tcpConn, released func()) {
 	if k == kindGossip && nc == w {
 		nc = accepted // gossip needs no send window
 	}
-	if p.cfg.WrapAccepted == nil && hello.version > plainVersion && k != kindRelay {
+	if p.cfg.WrapAccepted == nil && k != kindRelay {
 		nc = newRecordConn(nc, p.cfg.recordTimeout(k))
 	}
 	c, ok := p.accepted.add(nc, released)
@@ -112,12 +112,9 @@ func (p *Port) handshake(nc net.Conn, from net.Addr) (preamble, error) {
 	case err != nil:
 		return preamble{}, err
 	}
-	response := preamble{version: hello.version, kind: hello.kind, status: p.statusFor(hello)}
+	response := preamble{version: version, kind: hello.kind, status: p.statusFor(hello)}
 	if response.status == statusOK && hello.kind != kindRPC && p.callsOnly(from.(*net.TCPAddr).AddrPort().Addr()) {
 		response.status = statusClosed
-	}
-	if response.status == statusVersion {
-		response.version = version // a lower version would make the dialer drop checksums
 	}
 	b := response.bytes()
 	if _, err := nc.Write(b[:]); err != nil {
@@ -134,7 +131,7 @@ func (p *Port) handshake(nc net.Conn, from net.Addr) (preamble, error) {
 
 // statusFor returns the status with which to respond to a preamble.
 func (p *Port) statusFor(hello preamble) status {
-	if hello.version < plainVersion || hello.version > version || hello.status != statusOK {
+	if hello.version != version || hello.status != statusOK {
 		return statusVersion
 	}
 	open := false

@@ -87,7 +87,7 @@ func TestHostThatIsLimitedToCallsGetsNoRaftGossipOrStreams(t *testing.T) {
 		server.GossipTransport()
 		for k, want := range map[kind]bool{kindRPC: true, kindRaft: !limited, kindGossip: !limited, kindEvents: !limited} {
 			nc := dialRaw(t, server)
-			err := greet(nc, version, k)
+			err := greet(nc, k)
 			nc.Close()
 			if (err == nil) != want {
 				t.Errorf("limited=%t, %s: got %v", limited, k, err)

@@ -91,6 +91,7 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 		"rmr with the magic's length": append([]byte{0xf1, 1, 0, 0, 0, 0, 1, 0xf1, '$'}, make([]byte, 488)...),
 		"zeroes":                      make([]byte, 4096),
 		"half a preamble":             hello(kindRPC)[:5],
+		"version 1":                   []byte(magic + "\x01\x03\x00"),
 		"unknown version":             []byte(magic + "\x09\x03\x00"),
 		"unknown kind":                []byte(magic + "\x02\x63\x00"),
 		"rpc: record stalled":         withPreamble(kindRPC, rawFrame(-1, request))[:20],
@@ -285,7 +286,7 @@ func TestHandshakeErrorsNameTheCause(t *testing.T) {
 				_, _ = io.ReadFull(theirs, make([]byte, preambleSize))
 				_, _ = theirs.Write(test.response)
 			})
-			err := greet(ours, version, kindRPC)
+			err := greet(ours, kindRPC)
 			if err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want %q", err, test.want)
 			}

@@ -23,14 +23,13 @@ type Client struct {
 
 	mu     sync.Mutex
 	pool   map[string]*clientConn
-	older  map[string]time.Time // when each address was last found to speak only plainVersion
 	closed bool
 	wg     sync.WaitGroup
 }
 
 // NewClient returns a client; the caller must close it.
 func NewClient(opts Options) *Client {
-	c := &Client{opts: opts.withDefaults(), pool: map[string]*clientConn{}, older: map[string]time.Time{}}
+	c := &Client{opts: opts.withDefaults(), pool: map[string]*clientConn{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if opts.BulkCall > 0 {
 		opts.BulkCall = 0
@@ -77,14 +76,7 @@ func (c *Client) dialFor(ctx context.Context, address string, k kind, timeout ti
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 
-	nc, err := c.dialVersion(ctx, address, k, c.versionOf(address), timeout)
-	for responses := 1; errors.Is(err, errOlder) && responses < downgradeAfter; responses++ {
-		nc, err = c.dialVersion(ctx, address, k, version, timeout)
-	}
-	if errors.Is(err, errOlder) {
-		c.noteOlder(address)
-		nc, err = c.dialVersion(ctx, address, k, plainVersion, timeout)
-	}
+	nc, err := c.connect(ctx, address, k, timeout)
 	if err != nil {
 		return nil, c.dialError(err)
 	}
@@ -95,8 +87,8 @@ func (c *Client) dialFor(ctx context.Context, address string, k kind, timeout ti
 	return tracked, nil
 }
 
-// dialVersion connects and performs the handshake for protocol version v.
-func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte, perStep time.Duration) (net.Conn, error) {
+// connect dials address and performs the handshake.
+func (c *Client) connect(ctx context.Context, address string, k kind, perStep time.Duration) (net.Conn, error) {
 	connecting, cancel := context.WithTimeout(ctx, perStep)
 	defer cancel()
 	tcp, err := c.opts.dial(connecting, "tcp", address)
@@ -114,43 +106,15 @@ func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte
 		w.setKind(k)
 		nc = w
 	}
-	if err := c.handshake(ctx, &nc, address, v, k, perStep); err != nil {
+	if err := c.handshake(ctx, &nc, address, k, perStep); err != nil {
 		// Closing nc would send a TLS alert. After an interrupted write, the peer would take that for a corrupt record.
 		_ = tcp.Close()
 		return nil, &UnwelcomeError{address, err}
 	}
-	if c.opts.WrapDialled == nil && v > plainVersion {
+	if c.opts.WrapDialled == nil {
 		nc = newRecordConn(nc, c.opts.recordTimeout(k))
 	}
 	return nc, nil
-}
-
-// downgradeAfter is how many times in a row a peer must claim version 1 before the client falls back to it. Version 1
-// has no checksums, and a corrupt preamble can produce one such response.
-const downgradeAfter = 3
-
-// rememberOlder is how long a peer's old version is cached. The peer may be upgraded at any time.
-const rememberOlder = time.Minute
-
-// versionOf returns the protocol version to try first for address.
-func (c *Client) versionOf(address string) byte {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if at, known := c.older[address]; known && time.Since(at) < rememberOlder {
-		return plainVersion
-	}
-	return version
-}
-
-func (c *Client) noteOlder(address string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for a, at := range c.older {
-		if time.Since(at) >= rememberOlder {
-			delete(c.older, a)
-		}
-	}
-	c.older[address] = time.Now()
 }
 
 // dialConn is dialFor for libraries that need a net.Conn. On error, it returns a nil interface value.
@@ -163,13 +127,13 @@ func (c *Client) dialConn(address string, k kind, timeout time.Duration) (net.Co
 }
 
 // handshake wraps *nc in TLS, if configured, and exchanges preambles.
-func (c *Client) handshake(ctx context.Context, nc *net.Conn, address string, v byte, k kind, perStep time.Duration) error {
+func (c *Client) handshake(ctx context.Context, nc *net.Conn, address string, k kind, perStep time.Duration) error {
 	if c.opts.WrapDialled != nil {
 		*nc = c.opts.WrapDialled(*nc, address)
 	}
-	err := handshakeStep(ctx, *nc, perStep, func() error { return sendGreeting(*nc, v, k) })
+	err := handshakeStep(ctx, *nc, perStep, func() error { return sendGreeting(*nc, k) })
 	if err == nil {
-		err = handshakeStep(ctx, *nc, perStep, func() error { return awaitGreeting(*nc, v, k) })
+		err = handshakeStep(ctx, *nc, perStep, func() error { return awaitGreeting(*nc, k) })
 	}
 	if err == nil && k != kindRPC && isForeign(*nc) {
 		return fmt.Errorf("%s: %w", k, errForeign)

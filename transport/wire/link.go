@@ -19,7 +19,7 @@ func (c *Client) OpenLink(tcp net.Conn, address string) (net.Conn, error) {
 		return nil, errLinkWithoutTLS
 	}
 	nc := c.opts.WrapDialled(tcp, address)
-	if err := greet(nc, version, kindLink); err != nil {
+	if err := greet(nc, kindLink); err != nil {
 		return nil, addCloseHint(err, true)
 	}
 	return nc, nil

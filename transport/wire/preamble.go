@@ -16,7 +16,6 @@ const (
 	preambleSize = 8
 	magic        = "\xf1FLOE"
 	version      = 2
-	plainVersion = 1 // no checksummed records; spoken by releases before 0.2
 )
 
 // kind identifies the protocol that a connection carries.
@@ -180,16 +179,16 @@ func addCloseHint(err error, encrypted bool) error {
 
 // greet performs the dialer's side of the handshake. It returns once the acceptor has confirmed the connection, so a
 // failure here means that no request was sent.
-func greet(rw io.ReadWriter, v byte, k kind) error {
-	if err := sendGreeting(rw, v, k); err != nil {
+func greet(rw io.ReadWriter, k kind) error {
+	if err := sendGreeting(rw, k); err != nil {
 		return err
 	}
-	return awaitGreeting(rw, v, k)
+	return awaitGreeting(rw, k)
 }
 
 // sendGreeting writes the dialer's preamble. With TLS, this first write performs the TLS handshake.
-func sendGreeting(rw io.ReadWriter, v byte, k kind) error {
-	hello := preamble{version: v, kind: k}.bytes()
+func sendGreeting(rw io.ReadWriter, k kind) error {
+	hello := preamble{version: version, kind: k}.bytes()
 	switch _, err := rw.Write(hello[:]); {
 	case handshakeFoundHTTP(rw, err):
 		return errHTTP
@@ -202,7 +201,7 @@ func sendGreeting(rw io.ReadWriter, v byte, k kind) error {
 }
 
 // awaitGreeting reads the acceptor's preamble.
-func awaitGreeting(rw io.ReadWriter, v byte, k kind) error {
+func awaitGreeting(rw io.ReadWriter, k kind) error {
 	response, n, err := readPreamble(rw)
 	if closedByPeer(err) && n == 0 {
 		return errClosedOnRead
@@ -216,7 +215,7 @@ func awaitGreeting(rw io.ReadWriter, v byte, k kind) error {
 	if err != nil {
 		return fmt.Errorf("read preamble: %w", err)
 	}
-	return response.refusal(v, k)
+	return response.refusal(k)
 }
 
 // handshakeFoundHTTP reports whether the TLS handshake of conn, which ended with err, shows that the peer is an HTTP
@@ -229,16 +228,11 @@ func handshakeFoundHTTP(conn any, err error) bool {
 	return ok && c.ConnectionState().NegotiatedProtocol == "http/1.1"
 }
 
-// errOlder means that the peer responded that it speaks only plainVersion.
-var errOlder = fmt.Errorf("peer speaks wire version %d", plainVersion)
-
-// refusal interprets p as the response to a preamble of version v and kind k. It returns nil if p accepts it.
-func (p preamble) refusal(v byte, k kind) error {
+// refusal interprets p as the response to a preamble of kind k. It returns nil if p accepts it.
+func (p preamble) refusal(k kind) error {
 	switch {
-	case p.status == statusOK && p.kind == k && p.version == v:
+	case p.status == statusOK && p.kind == k && p.version == version:
 		return nil
-	case p.status == statusVersion && p.version == plainVersion && v > plainVersion:
-		return errOlder
 	case p.status == statusVersion:
 		return fmt.Errorf("peer speaks wire version %d, this program %d", p.version, version)
 	case p.status == statusKind:

@@ -92,7 +92,7 @@ func (c *Client) openRelay(nc net.Conn, address string, request relayRequest) (n
 	if c.opts.WrapDialled != nil {
 		nc = c.opts.WrapDialled(nc, address)
 	}
-	if err := greet(nc, version, kindRelay); err != nil {
+	if err := greet(nc, kindRelay); err != nil {
 		return nil, "", err
 	}
 	if request.Sender != nil && isForeign(nc) {

@@ -399,7 +399,7 @@ func TestShutdownSendsGoAwayThenRefusesRequests(t *testing.T) {
 			return []byte("done"), nil
 		})
 		raw := dialRaw(t, server)
-		if err := greet(raw, version, kindRPC); err != nil {
+		if err := greet(raw, kindRPC); err != nil {
 			t.Fatal(err)
 		}
 		nc := newRecordConn(raw, time.Minute)

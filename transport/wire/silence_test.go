@@ -211,9 +211,9 @@ func TestSubscriberGetsEveryMessageOrTheLossIsReported(t *testing.T) {
 				return least + time.Duration(random.Int64N(int64(most-least)))
 			}
 			c := &eventCluster{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t}
-			c.Commit(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version9})
+			c.Commit(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 			for _, id := range []string{"pub", "sub"} {
-				c.Commit(fsm.SetMember{Member: fsm.Member{ID: id, Supports: fsm.Version9}})
+				c.Commit(fsm.SetMember{Member: fsm.Member{ID: id, Supports: fsm.ProgramVersion}})
 			}
 			pub, sub := c.start("pub"), c.start("sub")
 			reader := sub.Connect("reader", noWriter{})

@@ -198,7 +198,7 @@ func TestAbortedGreetingDoesNotLookLikeCorruption(t *testing.T) {
 			return conn
 		}})
 		defer c.Close()
-		_, err := c.dialVersion(t.Context(), l.Addr().String(), kindRPC, plainVersion, time.Second)
+		_, err := c.connect(t.Context(), l.Addr().String(), kindRPC, time.Second)
 		if got := <-seen; err == nil || strings.Contains(got.Error(), "bad record MAC") {
 			t.Errorf("the dial returned %v, and the peer read %v", err, got)
 		}
