@@ -76,6 +76,13 @@ func TestIceWithTheNodesCAAcceptsOnlyItsCluster(t *testing.T) {
 	}
 }
 
+// passByte reports whether a new connection carries data. A revoked peer completes the handshake, to be told why it is refused.
+func passByte(from, to net.Conn) error {
+	go from.Write([]byte("x"))
+	_, err := to.Read(make([]byte, 1))
+	return err
+}
+
 func TestOpenPeerConnectionEndsWithItsCertificate(t *testing.T) {
 	for event, stays := range map[string]bool{"reload": true, "revoked": false, "CA lost": false, "renewed": true, "another node renewed": false} {
 		ca, old := newTestCA(t, "demo"), newTestCA(t, "demo")
@@ -91,8 +98,7 @@ func TestOpenPeerConnectionEndsWithItsCertificate(t *testing.T) {
 			dialled := n2.Dialled(must(net.Dial("tcp", l.Addr().String())), "").(*certs.Conn)
 			accepted := n1.Accepted(must(l.Accept())).(*certs.Conn)
 			t.Cleanup(func() { dialled.Close(); accepted.Close() })
-			go dialled.Handshake()
-			return accepted, accepted.Handshake()
+			return accepted, passByte(dialled, accepted)
 		}
 		c := must(connect())
 		if id := map[string]string{"renewed": "n2", "another node renewed": "n3"}[event]; id != "" {

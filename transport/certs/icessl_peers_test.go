@@ -36,8 +36,7 @@ func TestIceSSLPeerConnectionEndsWithItsCertificate(t *testing.T) {
 				here, there = there, here
 			}
 			t.Cleanup(func() { here.Close(); there.Close() })
-			go there.Handshake()
-			return here, here.Handshake()
+			return here, passByte(there, here)
 		}
 		conns, serving := []*certs.Conn{must(connect(n1, n2)), must(connect(n2, n1))}, n2
 		if event == "renewed" {

@@ -99,7 +99,7 @@ func (s *IceSSLSource) watching(c *Conn, h *bundle, config *tls.Config, usage x5
 func (s *Source) watchPeer(c *Conn, h *bundle, state tls.ConnectionState, usage x509.ExtKeyUsage) error {
 	p := &openPeer{ID(state.PeerCertificates[0]), state.PeerCertificates, usage, h}
 	if err := s.checkRevoked(p.chain[0], c.Abroad()); err != nil {
-		return s.refuseRevoked(c, err)
+		return c.refuseRevoked(err)
 	}
 	if !c.Abroad() {
 		s.rememberNode(h, p.chain)

@@ -44,8 +44,8 @@ func (n *notices) readOffer(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 }
 
 // refuseRevoked returns cause, to end the handshake, unless the peer can be sent the notice instead.
-func (s *Source) refuseRevoked(c *Conn, cause error) error {
-	if !c.notices.understood.Load() || c.Abroad() || s.state().Version < fsm.Version8 {
+func (c *Conn) refuseRevoked(cause error) error {
+	if !c.notices.understood.Load() || c.Abroad() {
 		return cause
 	}
 	c.notices.refusal.Store(&cause)

@@ -2,6 +2,7 @@ package certs_test
 
 import (
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -18,13 +19,11 @@ import (
 	"floe/transport/wire"
 )
 
-// revokeAt makes s refuse the certificate with an id, and returns the state of s.
-func revokeAt(s *certs.Source, id string) *fsm.View {
+// revokeAt makes s refuse the certificate with an id.
+func revokeAt(s *certs.Source, id string) {
 	v := new(fsm.View)
-	v.Version = fsm.Version8
 	v.Grants = must(v.Grants.WithPolicy(access.Policy{Revoked: []access.Revocation{{ID: id}}}))
 	s.UseState(func() *fsm.View { return v })
-	return v
 }
 
 // watchWithMember gives s a state with the member n1 at address, and counts the changes of s.Revoked.
@@ -118,11 +117,18 @@ func TestNoticeCountsOnlyFromAVerifiedMember(t *testing.T) {
 func TestAlertIsNoProofOfARevocation(t *testing.T) {
 	ca := newTestCA(t, "demo")
 	n1, revoked := ca.node("n1", time.Hour), ca.node("n2", time.Hour)
-	revokeAt(n1, revoked.ID()).Version = fsm.Version7
-	address := peerPort(t, n1, io.Discard).Advertised()
+	// This port refuses a valid certificate with an alert, as one of another cluster does.
+	config := rawTLS(t, ca.files("n1", certs.Name{Node: "n1"}, time.Hour), 0)
+	config.ClientAuth = tls.RequireAnyClientCert
+	config.VerifyConnection = func(tls.ConnectionState) error { return errors.New("revoked") }
+	refuse := func(nc net.Conn) net.Conn { return tls.Server(nc, config) }
+	addresses := map[string]string{
+		"bad certificate":     listen(t, wire.Options{WrapDialled: n1.Dialled, WrapAccepted: refuse}, io.Discard).Advertised(),
+		"expired certificate": peerPort(t, n1, io.Discard).Advertised(),
+	}
 	for alert, s := range map[string]*certs.Source{"bad certificate": revoked, "expired certificate": ca.node("n3", -time.Hour)} {
-		watchWithMember(s, t.TempDir(), address)
-		wantCallRefused(t, wire.Options{WrapDialled: s.Dialled}, address, alert)
+		watchWithMember(s, t.TempDir(), addresses[alert])
+		wantCallRefused(t, wire.Options{WrapDialled: s.Dialled}, addresses[alert], alert)
 		if s.Revoked() != nil {
 			t.Errorf("%s: Revoked = %v", alert, s.Revoked())
 		}

@@ -50,7 +50,6 @@ func TestStatusListsTenLinksOfEachSiteThatIsDown(t *testing.T) {
 func TestDurableLinkThatIsDownIsNotAlsoReportedAsASubscriber(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := retryForeverGroup()
-		g.Commit(fsm.RaiseVersion{Version: fsm.Version6})
 		g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
 		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.x"}}})
 		run := startRun(t, g, syncedConfig(t), "topic.x")

@@ -15,7 +15,6 @@ import (
 
 // useGroup replaces the subscriber of the topic "a" with the queue group "g", and returns its receiver.
 func (d *durableRun) useGroup() *Receiver {
-	d.g.Commit(fsm.RaiseVersion{Version: fsm.Version10})
 	d.g.unsubscribe("a", "s")
 	d.g.Commit(fsm.AddGroup{Topic: "a", Name: "g"})
 	d.Topic("a").Alive() // it opens the receiver
@@ -113,7 +112,6 @@ func TestDrainWaitsForAGroupUnlessOnlyItsRepeatsWait(t *testing.T) {
 func TestStatusAdvisesAGroupToSetARetryButNotToShortenIt(t *testing.T) {
 	for retry, want := range map[time.Duration]string{0: "--durable --keep 1h --retry 5s", time.Hour: "after --retry 1h, unless nearly all fail"} {
 		withDurableTopic(t, func(t *testing.T, run *durableRun) {
-			run.g.Commit(fsm.RaiseVersion{Version: fsm.Version7})
 			run.g.setPolicy(fsm.Policy{Durable: true, Retry: retry})
 			run.useGroup().ReportGroup(func() GroupReport { return GroupReport{Failures: 2, Cause: errors.New("no")} })
 			if got := strings.Join(run.Warnings(), "\n"); !strings.HasSuffix(got, want) {

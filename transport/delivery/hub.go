@@ -62,10 +62,9 @@ type Config struct {
 	Ping func(ctx context.Context, proxy []byte) *Failure
 	// Workers takes the place of Ping for a durable queue group. It counts the group's members on all nodes, and may be nil.
 	Workers func(topic, group string) int
-	// Record returns the line that stands for an event in a file of failed events. If it is nil, no event is set aside.
-	Record func(topic string, at time.Time, e proto.Event) []byte
-	// RecordFor, if set, replaces Record from cluster version 8 on. Its line names the recipient, for [Topic.Redeliver].
-	RecordFor func(topic string, to Recipient, at time.Time, e proto.Event) []byte
+	// Record returns the line that stands for an event in a file of failed events. The line names the recipient, for
+	// [Topic.Redeliver]. If Record is nil, no event is set aside.
+	Record func(topic string, to Recipient, at time.Time, e proto.Event) []byte
 	// Messages sends an event as an RMR message, for a link to a message type. Publishers call it, so it must be fast,
 	// must not block, and must be safe for concurrent use. It may keep the event's bytes. If it fails, the event counts
 	// as dropped, with the reason of an *[Unsent] or else as Refused. If Messages is nil, all such events are refused.

@@ -19,7 +19,6 @@ func TestSubscriberThatKeepsWaitingForTheLocatorIsAProblem(t *testing.T) {
 		virtual.Test(t, func(t *testing.T) {
 			g := retryForeverGroup("s", "healthy")
 			if durable {
-				g.Commit(fsm.RaiseVersion{Version: fsm.Version6})
 				g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
 			}
 			run := startRun(t, g, syncedConfig(t))

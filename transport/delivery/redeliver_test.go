@@ -38,20 +38,14 @@ func TestRedeliveredEventReachesOnlyItsRecipientAndSurvivesAPowerCut(t *testing.
 	}
 }
 
-func TestFailedEventNamesItsRecipientFromVersion8On(t *testing.T) {
-	for version, want := range map[uint32]string{fsm.Version7: "a", fsm.Version8: "a s"} {
-		g := new(replayingGroup)
-		g.shown.Store(&fsm.View{Version: version})
-		r := &Receiver{name: "a", id: topics.Identity{Name: "s"}, hub: &Hub{config: Config{
-			Group:  g,
-			Record: func(topic string, _ time.Time, _ proto.Event) []byte { return []byte(topic) },
-			RecordFor: func(topic string, to Recipient, _ time.Time, _ proto.Event) []byte {
-				return fmt.Append(nil, topic, " ", to.Identity.Name)
-			},
-		}}}
-		if got := r.record(event("e", nil), time.Time{}); string(got) != want {
-			t.Errorf("version %d: got %q", version, got)
-		}
+func TestFailedEventNamesItsRecipient(t *testing.T) {
+	r := &Receiver{name: "a", id: topics.Identity{Name: "s"}, hub: &Hub{config: Config{
+		Record: func(topic string, to Recipient, _ time.Time, _ proto.Event) []byte {
+			return fmt.Append(nil, topic, " ", to.Identity.Name)
+		},
+	}}}
+	if got := r.record(event("e", nil), time.Time{}); string(got) != "a s" {
+		t.Errorf("got %q", got)
 	}
 }
 

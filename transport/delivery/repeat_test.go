@@ -24,12 +24,11 @@ var (
 // withRetry runs test with three events for a subscriber whose policy repeats them for a minute.
 func withRetry(t *testing.T, test func(*testing.T, *durableRun)) {
 	withDurableTopic(t, func(t *testing.T, run *durableRun) {
-		run.g.Commit(fsm.RaiseVersion{Version: fsm.Version7})
 		run.g.setPolicy(fsm.Policy{Durable: true, Retry: time.Minute})
 		dir, opener := t.TempDir(), new(pollingOpener)
 		run.syncedRun = syncedRun{start(t, Config{Group: run.g, Opener: opener, Node: "n1",
 			Budget: openBudgetOn(t, BudgetConfig{SpoolDir: dir, SpoolBytes: 1 << 20}, run.disk.Crash(nil)),
-			Record: func(string, time.Time, proto.Event) []byte { return []byte("{}\n") }}), t, opener}
+			Record: func(string, Recipient, time.Time, proto.Event) []byte { return []byte("{}\n") }}), t, opener}
 		run.acknowledged("a", 0, 3)
 		test(t, run)
 	})
@@ -99,7 +98,6 @@ func TestBacklogKeepsItsRetryAfterItsPolicyIsGone(t *testing.T) {
 		},
 	} {
 		withDurableTopic(t, func(t *testing.T, run *durableRun) {
-			run.g.Commit(fsm.RaiseVersion{Version: fsm.Version7})
 			run.g.setPolicy(fsm.Policy{Durable: true, Retry: time.Minute})
 			run.acknowledged("a", 0, 3)
 			run.g.Commit(fsm.DropPolicy{Pattern: "a"})
@@ -188,7 +186,6 @@ func TestStatusAdvisesToUnsubscribeOnlyASubscriberThatIsGone(t *testing.T) {
 
 func TestTakeOverEndsAFailureAndKeepsWhatAStalePublisherAdds(t *testing.T) {
 	withDurableTopic(t, func(t *testing.T, run *durableRun) {
-		run.g.Commit(fsm.RaiseVersion{Version: fsm.Version7})
 		run.acknowledged("a", 0, 3)
 		old := run.subscriber()
 		subscription := func() topics.Subscription { return run.g.View().Graph.Topic("a").Subscriptions[0] }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"floe/fsm"
 	"floe/transport/internal/failed"
 )
 
@@ -71,16 +70,12 @@ func (r *Receiver) writeFailed(kind failed.Kind, lines []byte) (path string, err
 	return path, r.hub.budget.setAside(path, lines)
 }
 
-// record returns the line for an event in a file of failed events, or nil if this node keeps none. The line names the
-// receiver only once all nodes can replay such a line.
+// record returns the line for an event in a file of failed events, or nil if this node keeps none.
 func (r *Receiver) record(ev *Event, at time.Time) []byte {
-	switch c := &r.hub.config; {
-	case c.RecordFor != nil && c.Group.View().Version >= fsm.Version8:
-		return c.RecordFor(r.name, Recipient{Identity: r.id, Link: r.link}, at, ev.Parts())
-	case c.Record != nil:
-		return c.Record(r.name, at, ev.Parts())
+	if r.hub.config.Record == nil {
+		return nil
 	}
-	return nil
+	return r.hub.config.Record(r.name, Recipient{Identity: r.id, Link: r.link}, at, ev.Parts())
 }
 
 // exhaustedEvent returns the rejected event with its arrival time, or nil if the receiver no longer has it. r.mu must be

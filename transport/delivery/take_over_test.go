@@ -17,7 +17,6 @@ func TestOnlyASettingOfTheSenderWaitsForTheEventsInFlight(t *testing.T) {
 		{"reliability", "ordered", 0, 0}, {"locatorCacheTimeout", "1", 0, 0}, {"connectionCached", "0", 0, 0},
 	} {
 		withDurableTopic(t, func(t *testing.T, run *durableRun) {
-			run.g.Commit(fsm.RaiseVersion{Version: fsm.Version7})
 			run.acknowledged("a", 0, 3)
 			r := run.subscriber()
 			r.Take(nil, 1, 1<<20)

@@ -119,7 +119,6 @@ func withWindowRun(t *testing.T, test func(*testing.T, *windowRun)) {
 	virtual.Test(t, func(t *testing.T) {
 		n := &windowRun{t: t, g: newGroup(), disk: crashfs.New()}
 		n.config = BudgetConfig{Memory: windowMemory, SpoolDir: "spool", SpoolBytes: 1 << 30, Sync: time.Second}
-		n.g.Commit(fsm.RaiseVersion{Version: fsm.Version10})
 		n.start()
 		test(t, n)
 	})
@@ -394,7 +393,7 @@ func TestOnlyOneGroupAtATimeReadsEventsToSetThemAside(t *testing.T) {
 		}
 		var recorded atomic.Int32
 		slow := make(chan struct{})
-		run.Hub.config.Record = func(string, time.Time, proto.Event) []byte {
+		run.Hub.config.Record = func(string, Recipient, time.Time, proto.Event) []byte {
 			recorded.Add(1)
 			<-slow
 			return nil

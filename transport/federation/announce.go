@@ -59,7 +59,7 @@ type timedAnnouncement struct {
 // announceRequest is an announcement on the wire.
 type announceRequest struct {
 	Announcement
-	// PassedOn is set between the nodes of the receiving cluster, from cluster version 8 on.
+	// PassedOn is set between the nodes of the receiving cluster.
 	PassedOn bool `json:"passed_on,omitempty"`
 }
 
@@ -70,7 +70,7 @@ type receivedAnnouncement struct {
 }
 
 // Announce tells the registered clusters which links lead to them, if that has changed or is due to be repeated. It
-// waits at most a second. Failures are ignored, because announcements are repeated and v0.3.0 does not accept them.
+// waits at most a second. Failures are ignored, because announcements are repeated.
 func (f *Federation) Announce(ctx context.Context) {
 	v := f.config.Group.View()
 	if len(v.Clusters) == 0 || v.Distribution.Copy {
@@ -191,9 +191,6 @@ func (f *Federation) storeAnnouncement(a announceRequest) (due bool) {
 // passOn sends an announcement to the other gateways of this cluster. A gateway that fails gets the next one.
 func (f *Federation) passOn(ctx context.Context, a Announcement) {
 	v := f.config.Group.View()
-	if v.Version < fsm.Version8 {
-		return
-	}
 	// A distant sender does not wait for the response.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), surveyWithin)
 	defer cancel()

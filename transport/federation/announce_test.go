@@ -106,28 +106,26 @@ func TestRestoredCopyAnnouncesNoLinks(t *testing.T) {
 	}
 }
 
-func TestGatewaysBehindABalancerShareAnnouncementsFromVersion8(t *testing.T) {
-	for version, linked := range map[uint32]int{fsm.Version7: 0, fsm.Version8: 1} {
-		memnet.Test(t, func(t *testing.T) {
-			west, east := (&world{t: t}).replica("W", version, "w1"), (&world{t: t}).replica("E", version, "e1", "e2")
-			east.start("e1", plain)
-			hidden := &member{Federation: east.start("e2", plain)}
-			chosen, _ := east.nodes.Load("e1:1")
-			west.nodes.Store("balancer:1", chosen)
-			target := topics.Remote{Identity: federation.Identity("east", "b"), Cluster: "E", Topic: 1}
-			west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "E", Addresses: []string{"balancer:1"}}},
-				fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: &target})
-			west.start("w1", plain)
-			after := func(wait time.Duration, want int) {
-				time.Sleep(wait)
-				if got := announcedLinks(hidden); len(got) != want {
-					t.Errorf("version %d, after %v: links %v, want %d", version, wait, got, want)
-				}
+func TestGatewaysBehindABalancerShareAnnouncements(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		west, east := (&world{t: t}).replica("W", "w1"), (&world{t: t}).replica("E", "e1", "e2")
+		east.start("e1", plain)
+		hidden := &member{Federation: east.start("e2", plain)}
+		chosen, _ := east.nodes.Load("e1:1")
+		west.nodes.Store("balancer:1", chosen)
+		target := topics.Remote{Identity: federation.Identity("east", "b"), Cluster: "E", Topic: 1}
+		west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "E", Addresses: []string{"balancer:1"}}},
+			fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: &target})
+		west.start("w1", plain)
+		after := func(wait time.Duration, want int) {
+			time.Sleep(wait)
+			if got := announcedLinks(hidden); len(got) != want {
+				t.Errorf("after %v: links %v, want %d", wait, got, want)
 			}
-			after(2*time.Second, linked)
-			after(time.Minute, linked)
-			west.do(fsm.Unlink{From: "a", Target: target.Identity})
-			after(2*time.Second, 0)
-		})
-	}
+		}
+		after(2*time.Second, 1)
+		after(time.Minute, 1)
+		west.do(fsm.Unlink{From: "a", Target: target.Identity})
+		after(2*time.Second, 0)
+	})
 }

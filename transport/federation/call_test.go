@@ -32,7 +32,7 @@ func TestOnlyASharedAddressThatFailsIsDialedAgain(t *testing.T) {
 		}, false},
 	} {
 		virtual.Test(t, func(t *testing.T) {
-			west, east := twoClusters(t, fsm.Version7, tt.addresses...)
+			west, east := twoClusters(t, tt.addresses...)
 			west.nodes.Store("silent:1", nil)
 			var redialed atomic.Bool
 			f := west.start("no gateway", federation.Config{Redial: func(string) { redialed.Store(true) }})
@@ -49,7 +49,7 @@ func TestOnlyASharedAddressThatFailsIsDialedAgain(t *testing.T) {
 
 func TestSilentMemberOfTheSameClusterIsNotDialedAgain(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version7, "e1:1")
+		west, east := twoClusters(t, "e1:1")
 		east.join("e2")
 		east.nodes.Store("e2:1", nil)
 		east.start("e1", federation.Config{Redial: func(address string) { t.Errorf("dialed %s again", address) }})
@@ -59,25 +59,21 @@ func TestSilentMemberOfTheSameClusterIsNotDialedAgain(t *testing.T) {
 	})
 }
 
-func TestHelloOffersRelaysAndNamesAMembersProcessFromVersion7(t *testing.T) {
-	for _, tt := range []struct {
-		version         uint32
-		node            string
-		relays, process bool
-	}{{fsm.Version6, "e1", false, false}, {fsm.Version7, "e1", true, true}, {fsm.Version7, "joining", true, false}} {
-		east := (&world{t: t}).replica("E", tt.version, "e1")
-		east.start(tt.node, plain)
-		body, err := east.Ask(t.Context(), tt.node+":1", "federation.hello", nil)
+func TestHelloOffersRelaysAndNamesAMembersProcess(t *testing.T) {
+	for node, isMember := range map[string]bool{"e1": true, "joining": false} {
+		east := (&world{t: t}).replica("E", "e1")
+		east.start(node, plain)
+		body, err := east.Ask(t.Context(), node+":1", "federation.hello", nil)
 		hello := string(body)
-		if err != nil || strings.Contains(hello, `"relays"`) != tt.relays || strings.Contains(hello, `"process"`) != tt.process {
-			t.Errorf("%+v: %s, %v", tt, hello, err)
+		if err != nil || !strings.Contains(hello, `"relays"`) || strings.Contains(hello, `"process"`) != isMember {
+			t.Errorf("%s: %s, %v", node, hello, err)
 		}
 	}
 }
 
 func TestDiscoveryWaitsForTheHandshakesOfASatelliteLine(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version7, "e1:1")
+		west, east := twoClusters(t, "e1:1")
 		west.nodes.Store("far:1", map[string]handler{"federation.hello": func(ctx context.Context, _ string, body []byte) ([]byte, error) {
 			time.Sleep(5 * 600 * time.Millisecond)
 			reply, err := east.Ask(ctx, "e1:1", "federation.hello", body)
@@ -92,7 +88,7 @@ func TestDiscoveryWaitsForTheHandshakesOfASatelliteLine(t *testing.T) {
 func TestSlowConnectionServesRequestsAndSurvivesAnImpatientCaller(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		const roundTrip = 3 * time.Second
-		west, east := twoClusters(t, fsm.Version7, "far:1")
+		west, east := twoClusters(t, "far:1")
 		west.nodes.Store("far:1", map[string]handler{"federation.topic": func(ctx context.Context, _ string, body []byte) ([]byte, error) {
 			time.Sleep(roundTrip)
 			reply, err := east.Ask(ctx, "e1:1", "federation.topic", body)
@@ -118,7 +114,7 @@ func TestSlowConnectionServesRequestsAndSurvivesAnImpatientCaller(t *testing.T) 
 
 func TestUnreachableClusterIsReportedInOneLineWithTheGivenAddressFirst(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, _ := twoClusters(t, fsm.Version7, "given:1")
+		west, _ := twoClusters(t, "given:1")
 		west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "E", Addresses: []string{"given:1"}, Gateways: []string{"private:1"}}})
 		_, err := west.start("no gateway", plain).LinkProxy(t.Context(), "E", 1)
 		if !errors.Is(err, federation.ErrUnreachable) {
@@ -144,7 +140,7 @@ func TestLookupWaitsBehindAFullLineUnlessItsCallerCannot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
-				west, east := twoClusters(t, fsm.Version7, "far:1")
+				west, east := twoClusters(t, "far:1")
 				west.nodes.Store("far:1", map[string]handler{"federation.topic": func(ctx context.Context, _ string, body []byte) ([]byte, error) {
 					if !wake.After(ctx, c.queue) {
 						return nil, ctx.Err()

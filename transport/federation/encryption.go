@@ -67,8 +67,7 @@ func (f *Federation) Encryption(ctx context.Context) map[string]bool {
 	encrypted := map[string]bool{}
 	for id := range targets {
 		if r := f.remote(id); r.responded || f.config.CertName == "" {
-			// Below version 5, some nodes of this cluster still send to the Ice endpoints.
-			encrypted[id] = r.secureProxy || r.certName != "" && v.Version >= fsm.Version5
+			encrypted[id] = r.secureProxy || r.certName != ""
 		}
 	}
 	return encrypted

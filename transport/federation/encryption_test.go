@@ -3,9 +3,7 @@ package federation_test
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"testing"
-	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
@@ -21,13 +19,12 @@ func (m *member) restart(t *testing.T, certName, addr string) {
 	m.move(t, addr)
 }
 
-// linked returns two clusters with TLS and a link from west to east. Only west is at version 5.
+// linked returns two clusters with TLS and a link from west to east.
 func linked(t *testing.T) (west, east *member) {
 	w := newNetwork()
 	west, east = w.cluster(t, "west-id", "w:1"), w.cluster(t, "east-id", "e:1")
 	east.restart(t, "east", "e:1")
 	east.do(t, fsm.CreateTopic{Name: "b"})
-	west.do(t, fsm.RaiseVersion{Version: fsm.Version5})
 	west.do(t, fsm.CreateTopic{Name: "a"})
 	west.do(t, fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "east-id", Addresses: []string{"e:1"}}})
 	remote, err := west.Topic(t.Context(), "east", "b")
@@ -46,17 +43,9 @@ func (m *member) wantEncryption(t *testing.T, want string) {
 	}
 }
 
-func TestUpgradeOfOtherClusterIsNoticedAndNeverUndone(t *testing.T) {
+func TestEncryptionOfOtherClusterIsNeverUndone(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		west, east := linked(t)
-		var running sync.WaitGroup
-		running.Go(func() { _ = west.Run(t.Context()) })
-		t.Cleanup(running.Wait)
-		west.wantEncryption(t, "map[east-id:false]")
-
-		east.do(t, fsm.RaiseVersion{Version: fsm.Version5})
-		time.Sleep(5 * time.Second)
-		virtual.Wait()
 		west.wantEncryption(t, "map[east-id:true]")
 		if west.CheckCertificate("east-id", "east") != nil ||
 			!errors.Is(west.CheckCertificate("east-id", "north"), federation.ErrOtherCluster) {

@@ -10,7 +10,7 @@
 // "federation.links" tells a cluster which links lead to it; see [Federation.Announce]. "federation.node" reports
 // whether a node still runs; see [Federation.Receives]. "federation.receiver" serves [Federation.LastReceiver].
 //
-// A cluster with TLS also accepts events on its peer ports, from cluster version 5 on, and says so in each response.
+// A cluster with TLS also accepts events on its peer ports and says so in each response.
 // The responses arrive over mutual TLS, so a third party cannot suppress that. Other clusters receive events only at
 // the endpoints of the Ice proxy; [Federation.Encryption] reports the difference.
 package federation
@@ -140,11 +140,11 @@ type hello struct {
 	Addresses []string `json:"addresses"`
 	// TLSLinks is the cluster name in the nodes' certificates, if all nodes accept links at their peer ports.
 	TLSLinks string `json:"tls_links,omitempty"`
-	// MessageSizeMax is the responding node's limit for a message on a link. v0.3.0 does not send it.
+	// MessageSizeMax is the responding node's limit for a message on a link.
 	MessageSizeMax int `json:"message_size_max,omitempty"`
 	// Relays is set if all nodes accept relay connections.
 	Relays bool `json:"relays,omitempty"`
-	// Process is the responder, from cluster version 7 on.
+	// Process is the responder.
 	Process process `json:"process,omitzero"`
 }
 
@@ -166,9 +166,9 @@ type response struct {
 	Name  string    `json:"name,omitempty"`
 	ID    topics.ID `json:"id,omitempty"`
 	Proxy []byte    `json:"proxy,omitempty"`
-	// Destroyed is set if a missing topic is known to have been destroyed. v0.5.0 does not send it.
+	// Destroyed is set if a missing topic is known to have been destroyed.
 	Destroyed bool `json:"destroyed,omitempty"`
-	// Ordinary is set if the topic is not durable, from cluster version 7 on.
+	// Ordinary is set if the topic is not durable.
 	Ordinary bool `json:"ordinary,omitempty"`
 	// Receiver is the result of [Federation.LastReceiver], and Idle that of Config.Idle.
 	Receiver []string      `json:"receiver,omitempty"`
@@ -185,9 +185,6 @@ func (f *Federation) Discover(ctx context.Context, name string, addresses []stri
 	peer := fsm.Peer{Name: name, ID: h.ClusterID, Instance: h.Instance, Addresses: merge(addresses), Gateways: h.gateways()}
 	if err := f.checkNotCopy(ctx, peer, h.Process); err != nil {
 		return fsm.Peer{}, err
-	}
-	if f.config.Group.View().Version < fsm.Version6 {
-		peer.Addresses, peer.Gateways = merge(addresses, peer.Gateways), nil
 	}
 	return peer, nil
 }
@@ -304,11 +301,11 @@ func (f *Federation) hello() hello {
 		return hello{}
 	}
 	v := f.config.Group.View()
-	h := hello{ClusterID: v.ClusterID, Instance: v.Graph.Instance(), Relays: v.Version >= fsm.Version7}
-	if v.Version >= fsm.Version5 {
-		h.TLSLinks, h.MessageSizeMax = f.config.CertName, f.config.MessageSizeMax
+	h := hello{
+		ClusterID: v.ClusterID, Instance: v.Graph.Instance(), Relays: true,
+		TLSLinks: f.config.CertName, MessageSizeMax: f.config.MessageSizeMax,
 	}
-	if self, known := v.Member(f.config.Node); known && v.Version >= fsm.Version7 {
+	if self, known := v.Member(f.config.Node); known {
 		h.Process = process{Address: self.Address("peer"), Run: f.run}
 	}
 	for _, m := range Gateways(v, func(m fsm.Member) bool { return m.Address("peer") != "" }) {
@@ -342,8 +339,7 @@ func (f *Federation) serveTopic(ctx context.Context, _ string, body []byte) ([]b
 	}
 	if t != nil {
 		a.Found, a.Name, a.ID, a.Proxy = true, t.Name, t.ID, f.config.LinkProxy(t)
-		v := f.config.Group.View()
-		a.Ordinary = v.Version >= fsm.Version7 && !v.PolicyOf(t.Name).Durable
+		a.Ordinary = !f.config.Group.View().PolicyOf(t.Name).Durable
 	}
 	return json.Marshal(a)
 }

@@ -58,7 +58,7 @@ func (w *network) cluster(t *testing.T, id, addr string) *member {
 	m := &member{Cluster: fakecluster.New(fsm.New(fsm.Config{})), network: w}
 	m.Federation = federation.New(federation.Config{Group: m, Node: "n1",
 		LinkProxy: func(t *topics.Topic) []byte { return []byte("link of " + t.Name) }})
-	m.do(t, fsm.Init{ClusterID: id, Instance: "IceStorm", Version: 1})
+	m.do(t, fsm.Init{ClusterID: id, Instance: "IceStorm", Version: fsm.ProgramVersion})
 	m.move(t, addr)
 	return m
 }

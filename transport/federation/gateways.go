@@ -58,7 +58,7 @@ func (f *Federation) followState(peer fsm.Peer) {
 
 // track replicates a cluster's addresses if they have changed. After a failure, the next round tries again.
 func (f *Federation) track(ctx context.Context, clusterID string) {
-	if f.newGateways(ctx, clusterID) == nil || f.config.Propose == nil || f.config.Group.View().Version < fsm.Version6 {
+	if f.newGateways(ctx, clusterID) == nil || f.config.Propose == nil {
 		return
 	}
 	// A node lists its addresses before it catches up for the request, so only a second response is sure to be current.
@@ -70,7 +70,7 @@ func (f *Federation) track(ctx context.Context, clusterID string) {
 // newGateways requests a cluster's addresses, and returns them if they differ from the replicated ones.
 func (f *Federation) newGateways(ctx context.Context, clusterID string) []string {
 	peer, _ := clusterByID(f.config.Group.View(), clusterID)
-	// In every release, a node reports a missing topic only after a linearizable read. So a removed or isolated node,
+	// A node reports a missing topic only after a linearizable read. So a removed or isolated node,
 	// whose list of members is outdated, fails this request.
 	a, err := f.callCluster(ctx, peer, methodPrefix+"topic", topicRequest{ClusterID: clusterID, ID: noTopic})
 	gateways := a.gateways()

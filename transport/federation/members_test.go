@@ -44,10 +44,10 @@ func (w *world) Ask(ctx context.Context, addr, method string, body []byte) ([]by
 }
 
 // replica returns the state of a cluster, or an empty one if id is "".
-func (w *world) replica(id string, version uint32, members ...string) replica {
+func (w *world) replica(id string, members ...string) replica {
 	r := replica{fakecluster.New(fsm.New(fsm.Config{})), w}
 	if id != "" {
-		r.do(fsm.Init{ClusterID: id, Instance: "IceStorm", Version: version})
+		r.do(fsm.Init{ClusterID: id, Instance: "IceStorm", Version: fsm.ProgramVersion})
 	}
 	r.join(members...)
 	return r
@@ -85,9 +85,9 @@ func (r replica) start(id string, c federation.Config) *federation.Federation {
 var plain federation.Config
 
 // twoClusters returns west, which knows east by the given addresses. East has the topic b, and its node e1 runs.
-func twoClusters(t *testing.T, version uint32, addresses ...string) (west, east replica) {
+func twoClusters(t *testing.T, addresses ...string) (west, east replica) {
 	w := &world{t: t}
-	west, east = w.replica("W", version, "w1"), w.replica("E", version, "e1")
+	west, east = w.replica("W", "w1"), w.replica("E", "e1")
 	west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "E", Addresses: addresses}})
 	east.do(fsm.CreateTopic{Name: "b"})
 	east.start("e1", plain)
@@ -106,9 +106,9 @@ func no() bool  { return false }
 
 func TestWrongEmptyRemovedAndSilentNodesCostOneAttempt(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version6, "empty:1", "wrong:1", "removed:1", "silent:1", "e1:1")
-		west.replica("", 0).start("empty", plain)
-		west.replica("X", 1).start("wrong", plain)
+		west, east := twoClusters(t, "empty:1", "wrong:1", "removed:1", "silent:1", "e1:1")
+		west.replica("").start("empty", plain)
+		west.replica("X").start("wrong", plain)
 		east.start("removed", federation.Config{Removed: yes})
 		west.nodes.Store("silent:1", nil)
 		f, start := west.start("w1", plain), time.Now()
@@ -126,8 +126,8 @@ func TestWrongEmptyRemovedAndSilentNodesCostOneAttempt(t *testing.T) {
 
 func TestEachAddressOfANameIsTried(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version6, "name:1")
-		west.replica("", 0).start("name", plain)
+		west, east := twoClusters(t, "name:1")
+		west.replica("").start("name", plain)
 		east.start("127.0.0.3", plain)
 		wantResponder(t, west.start("w1", federation.Config{LookupHost: func(context.Context, string) ([]string, error) {
 			return []string{"127.0.0.2", "127.0.0.3"}, nil
@@ -135,9 +135,9 @@ func TestEachAddressOfANameIsTried(t *testing.T) {
 	})
 }
 
-func TestGatewaysAreReplicatedOncePerChangeFromVersion6(t *testing.T) {
+func TestGatewaysAreReplicatedOncePerChange(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version5, "e1:1")
+		west, east := twoClusters(t, "e1:1")
 		west.start("w1", plain)
 		other := west.start("no gateway", plain)
 		wantResponder(t, other, "e1")
@@ -150,15 +150,13 @@ func TestGatewaysAreReplicatedOncePerChangeFromVersion6(t *testing.T) {
 				t.Fatalf("%+v after %d proposals, want %v after %d", p, got, gateways, proposals)
 			}
 		}
-		after(time.Minute, 0)
-		west.do(fsm.RaiseVersion{Version: fsm.Version6})
 		after(10*time.Second, 1, "e1:1")
 		east.join("e2")
 		east.start("e2", plain)
 		after(10*time.Second, 2, "e1:1", "e2:1")
 
 		// e1 is removed without noticing, and keeps its outdated replica.
-		outdated := west.replica("E", fsm.Version5, "e1", "e2")
+		outdated := west.replica("E", "e1", "e2")
 		outdated.do(fsm.CreateTopic{Name: "b"})
 		outdated.Fail(errors.New("no quorum"))
 		outdated.start("e1", plain)
@@ -184,8 +182,8 @@ func TestReceivesDistinguishesDeathFromSilence(t *testing.T) {
 		"running, though failed": {func(e replica) { e.start("e1", dead) }, true, true},
 		"exited":                 {func(e replica) { e.nodes.Delete("e2:1") }, false, true},
 		"drained":                {func(e replica) { e.start("e2", federation.Config{Drained: yes}) }, false, true},
-		"emptied":                {func(e replica) { e.replica("", 0).start("e2", plain) }, false, true},
-		"in another cluster":     {func(e replica) { e.replica("X", 1).start("e2", plain) }, false, true},
+		"emptied":                {func(e replica) { e.replica("").start("e2", plain) }, false, true},
+		"in another cluster":     {func(e replica) { e.replica("X").start("e2", plain) }, false, true},
 		"no member":              {func(e replica) { e.do(drop) }, false, true},
 		"unknown to a minority":  {func(e replica) { e.do(drop); isolate(e) }, false, false},
 		"silent":                 {silence, false, false},
@@ -203,7 +201,7 @@ func TestReceivesDistinguishesDeathFromSilence(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
-				west, east := twoClusters(t, fsm.Version6, "e1:1")
+				west, east := twoClusters(t, "e1:1")
 				east.join("e2")
 				east.start("e2", plain)
 				tt.change(east)
@@ -220,12 +218,12 @@ func TestReceivesDistinguishesDeathFromSilence(t *testing.T) {
 
 func TestSuccessorIsReportedAndItsTopicsAreMatchedByName(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, _ := twoClusters(t, fsm.Version6, "dead:1", "e1:1")
+		west, _ := twoClusters(t, "dead:1", "e1:1")
 		f := west.start("w1", plain)
 		to, _ := f.Topic(t.Context(), "east", "b")
 		elsewhere := topics.Remote{Identity: federation.Identity("north", "c"), Cluster: "N", Topic: 1}
 		west.do(fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: &to}, fsm.Link{From: "a", Remote: &elsewhere})
-		next := west.replica("E2", fsm.Version6, "e1")
+		next := west.replica("E2", "e1")
 		next.do(fsm.CreateTopic{Name: "has the id of b"})
 		next.start("e1", plain)
 		time.Sleep(5 * time.Second)
@@ -253,7 +251,7 @@ func TestSuccessorIsReportedAndItsTopicsAreMatchedByName(t *testing.T) {
 }
 
 func TestSuggestedCommandQuotesTheName(t *testing.T) {
-	west := (&world{t: t}).replica("W", fsm.Version6)
+	west := (&world{t: t}).replica("W")
 	f := west.start("w1", plain)
 	for name, want := range map[string]string{"it's $x": `add 'it'\''s $x' HOST:PORT --replace`, "-x": "add --replace -- -x HOST:PORT"} {
 		west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: name, ID: "E"}})
@@ -265,7 +263,7 @@ func TestSuggestedCommandQuotesTheName(t *testing.T) {
 
 func TestRecentReportOfRunningNodeOutlastsFailedRequests(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version6, "e1:1")
+		west, east := twoClusters(t, "e1:1")
 		f := west.start("w1", plain)
 		want := func(address, result string) {
 			t.Helper()
@@ -292,7 +290,7 @@ func TestRecentReportOfRunningNodeOutlastsFailedRequests(t *testing.T) {
 
 func TestOnlyGatewaysReplicateAddressesWithinLimits(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version6, "e1:1")
+		west, east := twoClusters(t, "e1:1")
 		east.join(strings.Repeat("x", 300))
 		for id, want := range []string{"[]", "[e1:1]"} {
 			west.start(fmt.Sprint("w", id), plain) // w0 is no gateway
@@ -306,7 +304,7 @@ func TestOnlyGatewaysReplicateAddressesWithinLimits(t *testing.T) {
 
 func TestAddressesOfEveryNameAreTriedAndTheResponderComesFirst(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version6, "dead:1")
+		west, east := twoClusters(t, "dead:1")
 		west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "second name", ID: "E", Addresses: []string{"e1:1"}}})
 		east.join("a")
 		west.nodes.Store("a:1", nil) // the first of the gateways
@@ -321,31 +319,29 @@ func TestAddressesOfEveryNameAreTriedAndTheResponderComesFirst(t *testing.T) {
 
 func TestTrackingAnUnreachableClusterKeepsItsAddressesAndProposesNothing(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		for version, proposals := range map[uint32]int{fsm.Version5: 0, fsm.Version6: 1} {
-			west, east := twoClusters(t, version, "e1:1")
-			west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "north", ID: "N", Addresses: []string{"dead:1"}}})
-			east.join("e2")
-			f := west.start("w1", plain)
-			time.Sleep(9 * time.Second)
-			west.nodes.Delete("e1:1")
-			time.Sleep(10 * time.Second)
-			if got := len(west.Proposals()); got != proposals || f.Problems() != nil {
-				t.Errorf("version %d: %d proposals, problems %q", version, got, f.Problems())
-			}
-			east.start("e2", plain)
-			wantResponder(t, f, "e2")
+		west, east := twoClusters(t, "e1:1")
+		west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "north", ID: "N", Addresses: []string{"dead:1"}}})
+		east.join("e2")
+		f := west.start("w1", plain)
+		time.Sleep(9 * time.Second)
+		west.nodes.Delete("e1:1")
+		time.Sleep(10 * time.Second)
+		if got := len(west.Proposals()); got != 1 || f.Problems() != nil {
+			t.Errorf("%d proposals, problems %q", got, f.Problems())
 		}
+		east.start("e2", plain)
+		wantResponder(t, f, "e2")
 	})
 }
 
 func TestReplacementListsAFewMissingTopicsAndIgnoresLocalLinks(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, _ := twoClusters(t, fsm.Version6, "e1:1")
+		west, _ := twoClusters(t, "e1:1")
 		west.do(fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "local"}, fsm.Link{From: "a", To: "local"})
 		for i := range 7 {
 			west.do(fsm.Link{From: "a", Remote: &topics.Remote{Identity: federation.Identity("east", fmt.Sprint(i)), Cluster: "E", Topic: 1}})
 		}
-		west.replica("E2", fsm.Version6, "e1").start("e1", plain)
+		west.replica("E2", "e1").start("e1", plain)
 		_, err := west.start("w1", plain).Replacement(t.Context(), fsm.Peer{Name: "east", ID: "E2", Addresses: []string{"e1:1"}})
 		if want := `: "0", "1", "2", "3", "4", and 2 more; nothing was changed`; !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("error = %v, want %s", err, want)

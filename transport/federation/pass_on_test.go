@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/federation"
 )
@@ -14,7 +13,7 @@ import (
 func TestRepeatedAnnouncementIsPassedOnEveryFiveSecondsByOneGateway(t *testing.T) {
 	for _, chosen := range [][]string{{"e1:1"}, {"e1:1", "e2:1"}} {
 		memnet.Test(t, func(t *testing.T) {
-			east := (&world{t: t}).replica("E", fsm.Version8, "e1", "e2", "e3")
+			east := (&world{t: t}).replica("E", "e1", "e2", "e3")
 			east.start("e1", plain)
 			east.start("e2", plain)
 			copies := 0

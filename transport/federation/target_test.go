@@ -18,30 +18,28 @@ func eastTopic(name string, id topics.ID) topics.Remote {
 }
 
 func TestOnlyADestroyedTargetCountsAsGone(t *testing.T) {
-	for _, version := range []uint32{fsm.Version6, fsm.Version7} {
-		virtual.Test(t, func(t *testing.T) {
-			west, east := twoClusters(t, version, "e1:1")
-			east.do(fsm.CreateTopic{Name: "c"}, fsm.DestroyTopic{Name: "c"})
-			west.do(fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: new(eastTopic("c", 2)), Cost: 5})
-			f := west.start("w1", plain)
-			const reused, destroyed, lost = 1, 2, 3
-			for _, id := range []topics.ID{reused, destroyed, lost} {
-				_, err := f.Locate(t.Context(), 1, eastTopic("c", id))
-				if errors.Is(err, federation.ErrNoTopic) != (id == destroyed) || !strings.Contains(fmt.Sprint(err), "`floe link a east/c 5`") {
-					t.Errorf("id %d: %v", id, err)
-				}
-				_, err = west.Ask(t.Context(), "e1:1", "federation.link", fmt.Appendf(nil, `{"cluster_id":"E","id":%d}`, id))
-				if (err != nil) != (id == lost) {
-					t.Errorf("id %d, requested by an older release: %v", id, err)
-				}
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, "e1:1")
+		east.do(fsm.CreateTopic{Name: "c"}, fsm.DestroyTopic{Name: "c"})
+		west.do(fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: new(eastTopic("c", 2)), Cost: 5})
+		f := west.start("w1", plain)
+		const reused, destroyed, lost = 1, 2, 3
+		for _, id := range []topics.ID{reused, destroyed, lost} {
+			_, err := f.Locate(t.Context(), 1, eastTopic("c", id))
+			if errors.Is(err, federation.ErrNoTopic) != (id == destroyed) || !strings.Contains(fmt.Sprint(err), "`floe link a east/c 5`") {
+				t.Errorf("id %d: %v", id, err)
 			}
-		})
-	}
+			_, err = west.Ask(t.Context(), "e1:1", "federation.link", fmt.Appendf(nil, `{"cluster_id":"E","id":%d}`, id))
+			if (err != nil) != (id == lost) {
+				t.Errorf("id %d, requested by an older release: %v", id, err)
+			}
+		}
+	})
 }
 
 func TestErrorForADestroyedTargetSaysWhetherItWasCreatedAgain(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version7, "e1:1")
+		west, east := twoClusters(t, "e1:1")
 		east.do(fsm.CreateTopic{Name: "c"}, fsm.DestroyTopic{Name: "c"})
 		west.do(fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: new(eastTopic("c", 2)), Cost: 5})
 		f := west.start("w1", plain)
@@ -60,9 +58,9 @@ func TestErrorForADestroyedTargetSaysWhetherItWasCreatedAgain(t *testing.T) {
 
 func TestSecondNameIsRefusedForACopyOfACluster(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, _ := twoClusters(t, fsm.Version7, "e1:1")
+		west, _ := twoClusters(t, "e1:1")
 		west.do(fsm.SetGateways{ClusterID: "E", Gateways: []string{"e1:1"}})
-		west.replica("E", fsm.Version7, "copy").start("copy", plain)
+		west.replica("E", "copy").start("copy", plain)
 		f := west.start("w1", plain)
 		for args, want := range map[[2]string]error{{"b", "copy:1"}: fsm.ErrCluster, {"b", "e1:1"}: nil, {"east", "copy:1"}: nil} {
 			if _, err := f.Discover(t.Context(), args[0], args[1:]); !errors.Is(err, want) {
@@ -74,7 +72,7 @@ func TestSecondNameIsRefusedForACopyOfACluster(t *testing.T) {
 
 func TestSharedAddressIsTheEntranceOnlyWhileTheNodesAreSilent(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version7, "balancer:1")
+		west, east := twoClusters(t, "balancer:1")
 		node, _ := east.nodes.Swap("e1:1", nil)
 		east.nodes.Store("balancer:1", node)
 		west.do(fsm.SetGateways{ClusterID: "E", Gateways: []string{"e1:1"}})
@@ -93,8 +91,8 @@ func TestSharedAddressIsTheEntranceOnlyWhileTheNodesAreSilent(t *testing.T) {
 
 func TestSharedAddressIsDialedAgainAfterAFailure(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version7, "balancer:1")
-		west.replica("", 0).start("balancer", plain)
+		west, east := twoClusters(t, "balancer:1")
+		west.replica("").start("balancer", plain)
 		node, _ := east.nodes.Load("e1:1")
 		f := west.start("w1", federation.Config{Redial: func(address string) { east.nodes.Store(address, node) }})
 		wantResponder(t, f, "")
@@ -104,12 +102,12 @@ func TestSharedAddressIsDialedAgainAfterAFailure(t *testing.T) {
 
 func TestCopyWithTheSamePrivateAddressesIsRefused(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, east := twoClusters(t, fsm.Version7, "e1:1")
+		west, east := twoClusters(t, "e1:1")
 		expose := func(public string) {
 			node, _ := west.nodes.Load("e2:1")
 			west.nodes.Store(public, node)
 		}
-		west.replica("E", fsm.Version7, "e1", "e2").start("e2", plain)
+		west.replica("E", "e1", "e2").start("e2", plain)
 		expose("copy:1")
 		east.join("e2")
 		east.start("e2", federation.Config{Drained: yes})
@@ -125,9 +123,9 @@ func TestCopyWithTheSamePrivateAddressesIsRefused(t *testing.T) {
 
 func TestReplacementMovesNoLinksOfANameThatStillWorks(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		west, _ := twoClusters(t, fsm.Version7, "e1:1")
+		west, _ := twoClusters(t, "e1:1")
 		west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "copy", ID: "E", Addresses: []string{"c1:1"}}})
-		west.replica("C", fsm.Version7, "c1").start("c1", plain)
+		west.replica("C", "c1").start("c1", plain)
 		f := west.start("w1", plain)
 		for _, c := range []struct {
 			name, id string

@@ -31,7 +31,7 @@ type nodeRequest struct {
 }
 
 // Receives reports whether a running member of a cluster still receives events at an address (host:port). known is
-// false if no node can tell, as in v0.4.0.
+// false if no node can tell.
 func (f *Federation) Receives(ctx context.Context, clusterID, address string) (receives, known bool) {
 	peer, _ := clusterByID(f.config.Group.View(), clusterID)
 	r, err := f.callCluster(ctx, peer, nodeMethod, nodeRequest{ClusterID: clusterID, Address: address})

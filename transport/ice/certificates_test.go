@@ -33,12 +33,7 @@ func TestCertificateIsRecordedAndEndsItsConnection(t *testing.T) {
 			}
 			return c, err
 		}
-		f.group.must(t, fsm.RaiseVersion{Version: fsm.Version5})
 		expiring, _ := subscribe(first)
-		if s := f.group.View().Graph.Topic("a").Subscriptions; len(s) != 1 || s[0].Credentials != nil {
-			t.Fatalf("at version 5: %+v", s)
-		}
-		f.group.must(t, fsm.RaiseVersion{Version: fsm.Version6})
 		for i, cert := range []tls.Certificate{first, second} {
 			_, err := subscribe(cert)
 			s := f.group.View().Graph.Topic("a").Subscriptions[0]

@@ -36,7 +36,7 @@ func TestRepliesAcknowledgeOnlyStoredEventsOfDurableTopics(t *testing.T) {
 	for _, message := range []func(seq string) []byte{publish, forward} {
 		memnet.Test(t, func(t *testing.T) {
 			g, dir := newGroup(t, "IceStorm", makeTopics("a", "b")...), filepath.Join(t.TempDir(), "spool")
-			g.must(t, fsm.RaiseVersion{Version: fsm.Version6}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
+			g.must(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
 				fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
 			budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 1 << 20})
 			defer budget.Close()
@@ -78,7 +78,7 @@ func TestPublisherIsSentAwayOnlyFromABadDiskAndToANodeWithRoom(t *testing.T) {
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			g, dir := newGroup(t, "IceStorm", makeTopics("a")...), filepath.Join(t.TempDir(), "spool")
-			g.must(t, fsm.RaiseVersion{Version: fsm.Version6}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
+			g.must(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
 				fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
 			budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: c.spoolBytes})
 			defer budget.Close()

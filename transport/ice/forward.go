@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 	"sync"
 
-	"floe/fsm"
 	"floe/transport/delivery"
 	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
@@ -37,7 +36,7 @@ func (l *linkObject) forward(ctx context.Context, c *server.Call) error {
 	}
 
 	origin, fromFloe := c.Context.Lookup(linkkey.Origin)
-	pipelines := fromFloe && l.face.config.InOrder != nil && l.face.group.View().Version >= fsm.Version8
+	pipelines := fromFloe && l.face.config.InOrder != nil
 	if err := l.admit(ctx, c.Request, fromFloe); err != nil { // first, so that a refused message is never taken for a duplicate
 		if pipelines {
 			return notNow(err.Error())

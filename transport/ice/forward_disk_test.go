@@ -29,7 +29,7 @@ type diskSettings struct{ noSpool, othersAreFull bool }
 
 func startDiskNode(t *testing.T, with diskSettings) diskNode {
 	g := newGroup(t, "IceStorm", makeTopics("durable", "ordinary")...)
-	g.must(t, fsm.RaiseVersion{Version: fsm.Version6}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "durable", Durable: true}},
+	g.must(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "durable", Durable: true}},
 		fsm.Subscribe{Topic: "durable", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
 
 	limits := delivery.BudgetConfig{SpoolDir: filepath.Join(t.TempDir(), "spool"), SpoolBytes: 1 << 20}

@@ -15,7 +15,7 @@ import (
 func TestForwardOfAnIceStormGetsNoOfferAndAnOrdinaryRefusal(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t, "IceStorm", makeTopics("a")...)
-		g.must(t, fsm.RaiseVersion{Version: fsm.Version8}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
+		g.must(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
 			fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
 		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 20})
 		defer budget.Close()

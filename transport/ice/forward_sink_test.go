@@ -61,7 +61,6 @@ func TestForwardedEventsAreBundledOnlyIfNothingButTheSinkWantsThem(t *testing.T)
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			g := newGroup(t, "IceStorm", makeTopics("a", "b")...)
-			g.must(t, fsm.RaiseVersion{Version: fsm.Version7})
 			if tt.change != nil {
 				g.must(t, tt.change)
 			}

@@ -81,7 +81,7 @@ func forwardNumbered(t *testing.T, send func([]byte), receive func() ([]byte, er
 func TestPipelinedForwardsAreStoredInOrderAndAgainAfterAFailedSync(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g, dir := newGroup(t, "IceStorm", makeTopics("a")...), filepath.Join(t.TempDir(), "spool")
-		g.must(t, fsm.RaiseVersion{Version: fsm.Version7}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
+		g.must(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
 			fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
 		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 1 << 20})
 		defer budget.Close()
@@ -96,8 +96,7 @@ func TestPipelinedForwardsAreStoredInOrderAndAgainAfterAFailedSync(t *testing.T)
 				t.Errorf("reply %+v with %d events queued; want %v, an offer of %d, and %d", r, got, status, offer, queued)
 			}
 		}
-		expect("1", "", proto.StatusOK, 0, 1)
-		g.must(t, fsm.RaiseVersion{Version: fsm.Version8})
+		expect("1", "", proto.StatusOK, 5000, 1)
 		expect("3", "2", linkkey.StatusNotNow, 0, 1)
 		expect("2", "1", proto.StatusOK, 5000, 2)
 		expect("2", "", proto.StatusOK, 5000, 2)

@@ -16,7 +16,7 @@ import (
 // grantedGroup has the topics pub, sub and own, on which loopback has one permission each, and the topic hidden.
 func grantedGroup(t *testing.T) *fakeGroup {
 	g := newGroup(t, "IceStorm", makeTopics("pub", "sub", "own", "hidden")...)
-	g.must(t, fsm.RaiseVersion{Version: fsm.Version6}, fsm.Link{From: "own", To: "hidden"}, fsm.SetGrant{Grant: access.Grant{
+	g.must(t, fsm.Link{From: "own", To: "hidden"}, fsm.SetGrant{Grant: access.Grant{
 		Who: "127.0.0.0/8", Publish: []string{"pub", "both"}, Subscribe: []string{"sub", "both"}, Manage: []string{"own"}}},
 		fsm.CreateTopic{Name: "both"})
 	return g

@@ -39,12 +39,10 @@ var sharedOperations = map[string]bool{
 // permissions returns the permissions of r's client, or nil if nothing limits it.
 func permissions(r *server.Request) *access.Permissions { return r.Access().Current().Permissions }
 
-// ownedBy returns s with d's client as its owner, as far as the cluster version records that.
+// ownedBy returns s with d's client as its owner.
 func ownedBy(v *fsm.View, d *auth.Decision, s topics.Subscription) topics.Subscription {
-	if v.Version >= fsm.Version5 {
-		s.Owner = d.Client.String()
-	}
-	if v.Version >= fsm.Version6 && d.Certificate != nil {
+	s.Owner = d.Client.String()
+	if d.Certificate != nil {
 		s.Credentials, s.ByAdmin = []topics.Credential{v.Recordable(d.Certificate.Credential)}, d.Client.Admin
 	}
 	return s

@@ -36,8 +36,7 @@ func TestGrantLimitsAnotherCluster(t *testing.T) {
 		forward := func() [2]proto.Status {
 			return [2]proto.Status{c.forwardTo(f.clusterLink("a")), c.forwardTo(f.clusterLink("b"))}
 		}
-		f.group.must(t, fsm.RaiseVersion{Version: fsm.ProgramVersion},
-			fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous}}, fsm.SetGrant{Grant: access.Grant{Who: "cert:e1"}})
+		f.group.must(t, fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous}}, fsm.SetGrant{Grant: access.Grant{Who: "cert:e1"}})
 		if got := forward(); got != [2]proto.Status{proto.StatusOK, proto.StatusOK} {
 			t.Errorf("with the grants of other principals: %v", got)
 		}

@@ -240,7 +240,7 @@ type fakeGroup struct {
 func newGroup(t testing.TB, instance string, ops ...fsm.Op) *fakeGroup {
 	t.Helper()
 	g := &fakeGroup{Cluster: fakecluster.New(fsm.New(fsm.Config{}))}
-	g.must(t, append([]fsm.Op{fsm.Init{ClusterID: "c", Instance: instance, Version: 1}}, ops...)...)
+	g.must(t, append([]fsm.Op{fsm.Init{ClusterID: "c", Instance: instance, Version: fsm.ProgramVersion}}, ops...)...)
 	return g
 }
 

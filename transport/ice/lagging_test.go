@@ -20,7 +20,7 @@ func mayManage(patterns ...string) fsm.Op {
 func TestChangeIsDecidedAgainIfAGrantNarrowsBeforeItCommits(t *testing.T) {
 	for remaining, created := range map[string]bool{"new": true, "other": false} {
 		memnet.Test(t, func(t *testing.T) {
-			g := newGroup(t, "IceStorm", fsm.RaiseVersion{Version: fsm.Version7})
+			g := newGroup(t, "IceStorm")
 			var once sync.Once
 			g.Intercept(func(fsm.Op) error {
 				once.Do(func() { g.must(t, mayManage(remaining)) })
@@ -49,7 +49,7 @@ func (c catchingUp) CatchUp(ctx context.Context) error {
 func TestNewGrantWorksAtOnceOnALaggingNode(t *testing.T) {
 	for _, before := range []fsm.Op{mayManage(), mayManage("other")} {
 		memnet.Test(t, func(t *testing.T) {
-			g := newGroup(t, "IceStorm", fsm.RaiseVersion{Version: fsm.Version7}, before)
+			g := newGroup(t, "IceStorm", before)
 			g.ahead = []fsm.Op{mayManage("new")}
 			c := startFace(t, g, func(c *Config) { c.Standing = catchingUp{group: g} }).dial(t)
 			if r := c.call(manager, "create", 0, str("new")); r.Status != proto.StatusOK {

@@ -16,7 +16,7 @@ import (
 
 // messagesGroup returns a cluster whose topic "a" has links to a topic and to RMR messages.
 func messagesGroup(t *testing.T) *fakeGroup {
-	g := newGroup(t, "IceStorm", append(makeTopics("a", "b"), fsm.RaiseVersion{Version: 3}, fsm.Link{From: "a", To: "b", Cost: 1})...)
+	g := newGroup(t, "IceStorm", append(makeTopics("a", "b"), fsm.Link{From: "a", To: "b", Cost: 1})...)
 	for _, m := range []topics.Messages{{MType: 12050, SubID: -1}, {MType: 12050, SubID: 3}} {
 		to := topics.ToMessages(m)
 		g.must(t, fsm.Link{From: "a", Remote: &to, Cost: -5})

@@ -92,7 +92,7 @@ type roleObjects struct {
 // Locate implements [server.Objects].
 func (o roleObjects) Locate(id proto.Identity) server.Servant {
 	s := o.Face.Locate(id)
-	if s == nil || roleOf(s) == o.role || o.upgrading() || o.role == RoleManager && o.config.ManagerTakesEvents {
+	if s == nil || roleOf(s) == o.role || o.role == RoleManager && o.config.ManagerTakesEvents {
 		return s
 	}
 	return nil
@@ -106,13 +106,6 @@ func (o roleObjects) Refresh(ctx context.Context, id proto.Identity) bool {
 		o.config.AwaitQuorum(ctx)
 	}
 	return o.Face.Refresh(ctx, id)
-}
-
-// upgrading reports whether other members may run a release that advertises all of this node's endpoints for every
-// object.
-func (f *Face) upgrading() bool {
-	v := f.group.View()
-	return v.Version < fsm.Version4 && len(v.Servers) > 1
 }
 
 // linkServant marks the servant of a link object.

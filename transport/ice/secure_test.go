@@ -36,8 +36,7 @@ func TestSecureClientsGetNoPlaintextStreamEndpoint(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		endpoints := []string{"tcp -h tcphost -p 1", "udp -h udphost -p 1", "ssl -h sslhost -p 2", "ws -h wshost -p 3", "wss -h wsshost -p 4"}
 		far := proto.NewProxy(obj("Far", "topic.x"), proto.Endpoint{Type: proto.EndpointTCP, Host: "farhost", Port: 1})
-		g := newGroup(t, "IceStorm", append(makeTopics("a", "b"), fsm.RaiseVersion{Version: fsm.Version8},
-			fsm.Link{From: "a", To: "b"},
+		g := newGroup(t, "IceStorm", append(makeTopics("a", "b"), fsm.Link{From: "a", To: "b"},
 			fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity(far.Identity), Proxy: marshal(&far)}},
 			fsm.SetMember{Member: fsm.Member{ID: "n2", Addresses: map[string][]string{"ice": endpoints}}})...)
 		g.servers("n1", "n2")
@@ -85,7 +84,7 @@ func TestRoleAppliesWithoutGrants(t *testing.T) {
 			fsm.RolePublish: "exists denied ok ok denied",
 			fsm.RoleOperate: "exists ok ok ok ok",
 		} {
-			g := newGroup(t, "IceStorm", fsm.CreateTopic{Name: "a"}, fsm.RaiseVersion{Version: fsm.Version8})
+			g := newGroup(t, "IceStorm", fsm.CreateTopic{Name: "a"})
 			f := startFace(t, g, func(c *Config) { c.Server.Verify = func([]*x509.Certificate) error { return nil } })
 			c, a := f.dialTLS(t, role, true), obj("IceStorm", "topic.a")
 			subscriber := proto.NewProxy(obj("s", "x"), proto.Endpoint{Type: proto.EndpointTCP, Host: "h", Port: 1})
@@ -104,8 +103,7 @@ func TestRoleAppliesWithoutGrants(t *testing.T) {
 
 func TestCreateDoesNotRevealAHiddenTopic(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newGroup(t, "IceStorm", append(makeTopics("hidden"), fsm.RaiseVersion{Version: fsm.Version8},
-			fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous, Publish: []string{"new"}}})...)
+		g := newGroup(t, "IceStorm", append(makeTopics("hidden"), fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous, Publish: []string{"new"}}})...)
 		g.ahead = makeTopics("new") // created through another node
 		c := startFace(t, g, nil).dial(t)
 		got := outcomes(c.call(manager, "create", proto.ModeNormal, str("new")), c.call(manager, "create", proto.ModeNormal, str("hidden")))

@@ -83,7 +83,7 @@ func canReply(mode proto.ProxyMode) bool {
 func (t *topic) mayTakeOver(ctx context.Context, s *topics.Subscription, proxy proto.Proxy) bool {
 	failing, encoded, replies := t.face.config.Failing, marshal(&proxy), canReply(proxy.Mode)
 	sameProxy := bytes.Equal(s.Proxy, encoded) || replies && proxies.SameObject(s.Proxy, encoded)
-	possible := failing != nil && s.Group == "" && t.face.group.View().Version >= fsm.Version7
+	possible := failing != nil && s.Group == ""
 	keepsDurability := sameProxy || replies
 	return possible && keepsDurability && failing(ctx, t.ID, s, sameProxy)
 }

@@ -84,7 +84,7 @@ func TestSubscribeSurvivesCorruptProxies(t *testing.T) {
 
 func TestLiveSubscriberMayChangeOnlyToAModeWithReplies(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newGroup(t, "IceStorm", append(makeTopics("a"), fsm.RaiseVersion{Version: fsm.ProgramVersion})...)
+		g := newGroup(t, "IceStorm", makeTopics("a")...)
 		c := startFace(t, g, func(c *Config) {
 			c.Failing = func(_ context.Context, _ topics.ID, _ *topics.Subscription, sameProxy bool) bool { return sameProxy }
 		}).dial(t)
@@ -104,8 +104,7 @@ func TestLiveSubscriberMayChangeOnlyToAModeWithReplies(t *testing.T) {
 
 func TestIceClientCanNeitherTakeNorRemoveAGroup(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", append(makeTopics("a"), fsm.RaiseVersion{Version: fsm.Version10},
-			fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}, fsm.AddGroup{Topic: "a", Name: "billing"})...), nil)
+		f := startFace(t, newGroup(t, "IceStorm", append(makeTopics("a"), fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}, fsm.AddGroup{Topic: "a", Name: "billing"})...), nil)
 		c, topic := f.dial(t), obj("IceStorm", "topic.a")
 		p := proto.NewProxy(obj("group", "billing"), proto.Endpoint{Type: proto.EndpointTCP, Host: "h", Port: 1})
 		r := c.call(topic, "subscribeAndGetPublisher", 0, subscribeParams(nil, p))

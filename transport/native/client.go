@@ -50,8 +50,7 @@ type Client struct {
 	due   *delivery.Burst // the burst that will flush the writer, if any
 }
 
-// Connect returns a client, which the caller must close. name identifies its backlog to operators. The cluster must be
-// at [fsm.Version4] or later.
+// Connect returns a client, which the caller must close. name identifies its backlog to operators.
 func (n *Native) Connect(name string, w Writer) *Client {
 	c := &Client{native: n, writer: w, subs: map[string]*subscription{}}
 	c.router = router{native: n, burst: new(delivery.Burst), wait: true, from: c}

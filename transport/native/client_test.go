@@ -429,7 +429,7 @@ func BenchmarkQueueGroupRequest(b *testing.B) {
 func TestRandomTopicIDReachesTheRightSubscriptionAndCounters(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
-		g.do(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version7})
+		g.do(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 		create, err := fsm.Command{Request: fsm.RequestID{8: 0xab, 9: 0xcd, 14: 0xef}, Op: fsm.CreateTopic{Name: "a"}}.Encode()
 		if err != nil {
 			t.Fatal(err)

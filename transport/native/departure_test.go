@@ -181,7 +181,7 @@ func TestNodeThatJoinsAnotherClusterTakesNoEventsFromItsFormerOne(t *testing.T) 
 		same(t, "before the join", subscriber.count(), "1")
 
 		own.Reset()
-		own.do(t, fsm.Init{ClusterID: "other", Instance: "IceStorm", Version: 1})
+		own.do(t, fsm.Init{ClusterID: "other", Instance: "IceStorm", Version: fsm.ProgramVersion})
 		virtual.Wait()
 		publisher.send("a", "x")
 		same(t, "after the join", subscriber.count(), "0")

@@ -25,7 +25,7 @@ type group struct{ *fakecluster.Cluster }
 
 func newGroup(t testing.TB, names ...string) *group {
 	g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
-	g.do(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: 1})
+	g.do(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	for _, name := range names {
 		g.do(t, fsm.CreateTopic{Name: name})
 	}

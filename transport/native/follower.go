@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 
 	"floe/cluster/wake"
-	"floe/fsm"
 	"floe/topics/access"
 	"floe/topics/subject"
 	"floe/transport/clients"
@@ -42,12 +41,9 @@ func (w followerWriter) Flush() { w.Notify() }
 func (w followerWriter) Wake()  { w.Notify() }
 
 // Follow subscribes to the subjects that match any of the patterns and that p permits. Like Subscribe, it returns once
-// every reachable node has acknowledged that. Its errors are *Invalid, *access.Denial, fsm.ErrVersion and ctx's
-// error. The caller must close the follower.
+// every reachable node has acknowledged that. Its errors are *Invalid, *access.Denial and ctx's error.
+// The caller must close the follower.
 func (n *Native) Follow(ctx context.Context, patterns []string, p *access.Permissions) (*Follower, error) {
-	if err := n.checkVersion(); err != nil {
-		return nil, err
-	}
 	for _, pattern := range patterns {
 		if !subject.ValidPattern(pattern) || !fitsLine(pattern) {
 			return nil, &Invalid{fmt.Sprintf("%.100q is not a pattern: it needs non-empty parts between dots, "+
@@ -79,15 +75,6 @@ func (n *Native) Follow(ctx context.Context, patterns []string, p *access.Permis
 		return nil, err
 	}
 	return f, nil
-}
-
-// checkVersion returns an error if some node cannot route by subject.
-func (n *Native) checkVersion() error {
-	if v := n.config.Group.View().Version; v < fsm.Version4 {
-		return fmt.Errorf("%w: subjects and patterns need cluster version %d, but the cluster is at %d",
-			fsm.ErrVersion, fsm.Version4, v)
-	}
-	return nil
 }
 
 // fitsLine reports whether a subject or pattern can be an argument in a line of the NATS protocol.
@@ -188,9 +175,6 @@ func (n *Native) PublishSubject(ctx context.Context, name string, m Message) err
 	}
 	if topic, ok := subject.TopicName([]byte(name)); ok && n.config.Hub.Topic(topic) != nil {
 		return n.Publish(ctx, topic, m)
-	}
-	if err := n.checkVersion(); err != nil {
-		return err
 	}
 	ev, err := n.newEvent(m)
 	if err != nil {

@@ -16,13 +16,11 @@ const (
 	frameRepeat   byte = 'R' // topic id u64; repeats the previous event for another topic
 	frameMissed   byte = 'M' // number u64 of dropped events
 
-	// These need cluster version 4.
 	framePatterns   byte = 'P' // to the publisher's node: 0, then the patterns whose counts changed
 	frameStarted    byte = 'S' // 0; announces that the node that opened the stream has just started
 	frameBundle     byte = 'B' // topic id u64 or 0, then a bundle; another bundle follows immediately
 	frameLastBundle byte = 'L' // like frameBundle, but no bundle follows immediately
 
-	// This needs cluster version 5.
 	framePauses byte = 'W' // to the publisher's node: 0, then the patterns whose subscribers are behind
 )
 

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
 )
@@ -320,7 +319,6 @@ func TestDeprecatedChecksStillCompleteAnExchange(t *testing.T) {
 func TestFollowerReceivesOnlyEventsWithinItsCurrentGrant(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := newGroup(t)
-		g.do(t, fsm.RaiseVersion{Version: fsm.Version5})
 		n := newNet(t, g).start("n1")
 		from := connect(t, n)
 		for _, row := range [][3]string{ // the grants before and after the first event is read, and all events

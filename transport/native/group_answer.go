@@ -81,8 +81,7 @@ const (
 	verdictTerminated verdict = 'T'
 	verdictWorking    verdict = 'W' // the event's time starts again
 	verdictLost       verdict = 'R' // the worker has disconnected
-	// verdictUnsent means that no member took the event, if its detail is detailUnsent. Without that, it comes from a node of
-	// v0.10.0, and may mean verdictLost.
+	// verdictUnsent means that no member took the event, if its detail is detailUnsent.
 	verdictUnsent verdict = 'G'
 )
 
@@ -143,7 +142,7 @@ func nakDetail(text []byte, took time.Duration) []byte {
 	return fmt.Appendf(nil, "%v %v", nakDelay(text), took)
 }
 
-// nakEnding reads what nakDetail returns. A node of v0.10.0 sends no detail.
+// nakEnding reads what nakDetail returns.
 func nakEnding(detail []byte) ending {
 	first, second, _ := strings.Cut(string(detail), " ")
 	delay, _ := time.ParseDuration(first)

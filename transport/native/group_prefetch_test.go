@@ -11,7 +11,6 @@ import (
 )
 
 func (c *groupCluster) setPrefetch(n int) {
-	c.group.do(c.t, fsm.RaiseVersion{Version: fsm.Version11})
 	c.group.do(c.t, fsm.SetGroup{Topic: "orders", Name: "billing", Prefetch: n})
 }
 

@@ -65,7 +65,6 @@ func TestReaderLeavesTheBacklogToAWorker(t *testing.T) {
 
 func TestReadersAddNoPlacesToAPrefetch(t *testing.T) {
 	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
-		c.group.do(t, fsm.RaiseVersion{Version: fsm.Version11})
 		c.group.do(t, fsm.SetGroup{Topic: "orders", Name: "billing", Prefetch: 1})
 		c.read(at, "orders")
 		c.read(at, ">")

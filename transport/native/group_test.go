@@ -55,7 +55,6 @@ func startGroupCluster(t *testing.T, nodes int, retry time.Duration) *groupClust
 
 func startGroupClusterWithMemory(t *testing.T, nodes int, retry time.Duration, memory int64) *groupCluster {
 	g := newGroup(t, "orders")
-	g.do(t, fsm.RaiseVersion{Version: fsm.Version10})
 	g.do(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "orders", Durable: true, Keep: time.Second, Retry: retry}})
 	g.do(t, fsm.AddGroup{Topic: "orders", Name: "billing"})
 	c := &groupCluster{net: newNet(t, g), received: map[string]int{}, acked: map[string]bool{}, setAside: map[string]bool{}, ackedAt: map[string]time.Time{}}
@@ -82,7 +81,7 @@ func startGroupClusterWithMemory(t *testing.T, nodes int, retry time.Duration, m
 	return c
 }
 
-func (c *groupCluster) record(_ string, _ time.Time, e proto.Event) []byte {
+func (c *groupCluster) record(_ string, _ delivery.Recipient, _ time.Time, e proto.Event) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.diskFull {

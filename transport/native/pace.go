@@ -2,8 +2,6 @@ package native
 
 import (
 	"time"
-
-	"floe/fsm"
 )
 
 // A publisher that outruns its subscribers only builds backlogs. They fall out of the CPU caches, and building them
@@ -87,12 +85,8 @@ func (p *pacer) after(size int) time.Duration {
 }
 
 // requestPause asks the node at the other end of the router's inlet to slow down the publishers of the current subject.
-// A node of a cluster before version 5 may not understand that, and the backlog then just grows.
 func (r *router) requestPause(pause time.Duration) {
 	n, in := r.native, r.inlet
-	if n.config.Group.View().Version < fsm.Version5 {
-		return
-	}
 	r.match()
 	n.mu.Lock()
 	if in.unsentPauses == nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/topics/subject"
@@ -225,7 +224,6 @@ func TestBudgetCountsSmallMessagesAtTheEndOfTheirRead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				g := newGroup(t)
-				g.do(t, fsm.RaiseVersion{Version: fsm.Version4})
 				net := newNet(t, g)
 				here, there := net.start("n1"), net.start("n2")
 				connect(t, here, "*")

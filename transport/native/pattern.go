@@ -160,8 +160,7 @@ func (n *Native) setPattern(o *outlet, p pattern, count int64) {
 }
 
 // Announce tells other nodes that this one has started, and waits until those with subscribers have sent their
-// interest, or ctx is done. Otherwise they would miss this node's events until their next connection attempt. The
-// cluster must be at [fsm.Version4] or later.
+// interest, or ctx is done. Otherwise they would miss this node's events until their next connection attempt.
 func (n *Native) Announce(ctx context.Context, nodes []string) {
 	var all sync.WaitGroup
 	for _, node := range nodes {

@@ -250,7 +250,6 @@ func TestTimeoutIsALossAtOnceUnlessNoSubscriberCanMissEvents(t *testing.T) {
 	} {
 		virtual.Test(t, func(t *testing.T) {
 			net, at2 := newNet(t, newGroup(t, "A")), new(stalls)
-			net.group.do(t, fsm.RaiseVersion{Version: fsm.Version10})
 			net.group.do(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "A", Durable: true}})
 			net.group.do(t, fsm.AddGroup{Topic: "A", Name: "billing"})
 			net.start("n1")

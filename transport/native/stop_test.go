@@ -5,14 +5,12 @@ import (
 	"io"
 	"testing"
 
-	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 )
 
 func TestStoppedFollowerEndsAfterItsBacklog(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := newGroup(t)
-		g.do(t, fsm.RaiseVersion{Version: fsm.Version5})
 		n := newNet(t, g).start("n1")
 		f, err := n.Follow(t.Context(), []string{"a", "*"}, nil)
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 
 func TestAnswerToAGroupsEventNeedsNoGrantAndReachesNoClient(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version10, 0)
+		n := start(t, 0)
 		observer := n.as("observer", ">", ">")
 		n.do(fsm.SetToken{Token: fsm.Token{Name: "worker", Role: fsm.RolePublish, Hash: fsm.HashToken("worker")}})
 		n.do(fsm.SetGrant{Grant: access.Grant{Who: access.Token("worker"), Subscribe: []string{"orders"}}})

@@ -32,7 +32,7 @@ func (unnotified) Changed() <-chan struct{} { return nil }
 func TestGrantAppliesToTheOperationsThatFollowIt(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var reported atomic.Int32
-		n := startWith(t, fsm.Version6, Config{Denied: func(string, error) { reported.Add(1) }})
+		n := startWith(t, Config{Denied: func(string, error) { reported.Add(1) }})
 		n.server.authorizer.Group = unnotified{n}
 		c := n.connect("")
 		c.talk("SUB a 1|PUB a 0||PING|", "MSG a 1 0||PONG|")
@@ -49,7 +49,7 @@ func TestGrantAppliesToTheOperationsThatFollowIt(t *testing.T) {
 func TestPublishThatTheRoleForbidsIsReportedOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		reported := make(chan error, 10)
-		n := startWith(t, fsm.Version6, Config{Denied: func(_ string, err error) { reported <- err }})
+		n := startWith(t, Config{Denied: func(_ string, err error) { reported <- err }})
 		var audit strings.Builder
 		n.server.config.Audit = hclog.New(&hclog.LoggerOptions{Output: &audit})
 		n.do(fsm.SetToken{Token: fsm.Token{Name: "w", Role: fsm.RoleRead, Hash: fsm.HashToken("w")}})
@@ -69,7 +69,7 @@ func TestPublishThatTheRoleForbidsIsReportedOnce(t *testing.T) {
 func TestSuspendedSubscriptionIsNamedWithoutQuotesAndResumes(t *testing.T) {
 	for subject, shown := range map[string]string{"a": "a", `"b"`: `\"b\"`} {
 		memnet.Test(t, func(t *testing.T) {
-			n := start(t, fsm.Version6, 0)
+			n := start(t, 0)
 			c := n.as("c", ">", ">")
 			c.talk("SUB "+subject+" 1|PING|", "PONG|")
 			n.as("c", ">", "b")
@@ -82,7 +82,7 @@ func TestSuspendedSubscriptionIsNamedWithoutQuotesAndResumes(t *testing.T) {
 
 func TestInboxReceivesOnlyWhileItsPrincipalHasAPermission(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version6, 0)
+		n := start(t, 0)
 		asker, service := n.as("asker", "", ""), n.as("service", "", "svc")
 		service.talk("SUB svc 1|PING|", "PONG|")
 		asker.talk("SUB _INBOX.a.* 1|PUB svc _INBOX.a.1 0||", violation("Publish to", "svc"))
@@ -103,7 +103,7 @@ func TestInboxReceivesOnlyWhileItsPrincipalHasAPermission(t *testing.T) {
 func TestConnectionEndsWithItsCertificate(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		cert := testca.New(t, "demo").Client("c", fsm.RoleRead, pingInterval+time.Minute)
-		n := startWith(t, fsm.Version6, Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequestClientCert}})
+		n := startWith(t, Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequestClientCert}})
 		var audit strings.Builder
 		n.server.config.Audit = hclog.New(&hclog.LoggerOptions{Output: &audit})
 		c, began := n.dial(), time.Now()
@@ -124,7 +124,7 @@ func TestConnectionEndsWithItsCertificate(t *testing.T) {
 
 func TestClientIsToldThatItsTokenExpired(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version6, 0)
+		n := start(t, 0)
 		ends := time.Now().Add(time.Second).UnixNano()
 		n.do(fsm.SetToken{Token: fsm.Token{Name: "short", Role: fsm.RoleRead, Hash: fsm.HashToken("short"), Ends: ends}})
 		n.dial().talk(`CONNECT {"verbose":false,"auth_token":"short"}|PING|`, "PONG|"+errExpired.line()+"$")
@@ -133,7 +133,7 @@ func TestClientIsToldThatItsTokenExpired(t *testing.T) {
 
 func TestSilentClientIsPingedIfItNeedsNoCredentials(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := start(t, fsm.Version6, 0).dial()
+		c := start(t, 0).dial()
 		c.SetDeadline(time.Now().Add(time.Hour))
 		c.talk("", "PING|")
 	})
@@ -141,7 +141,7 @@ func TestSilentClientIsPingedIfItNeedsNoCredentials(t *testing.T) {
 
 func TestSignedReplySubjectWorksAfterTheGrantWasWidened(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version6, 0)
+		n := start(t, 0)
 		asker, service := n.as("asker", ">", ">"), n.as("service", "", "svc")
 		service.talk("SUB svc 1|PING|", "PONG|")
 		asker.talk("SUB done 1|PUB svc done 0||", "")
@@ -153,7 +153,7 @@ func TestSignedReplySubjectWorksAfterTheGrantWasWidened(t *testing.T) {
 
 func TestRevokedClientGetsNoBacklog(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version6, 0)
+		n := start(t, 0)
 		from, to := n.as("from", "a", ""), n.as("to", "", "a")
 		to.talk("SUB a 1|PING|", "PONG|")
 		const events, size = 128, 1 << 16
@@ -170,7 +170,7 @@ func TestRequestsUnderAGrantLeaveNothingOnTheHeap(t *testing.T) {
 	needs.Soak(t, "long")
 	const connections, batches = 60, 65
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version6, 0)
+		n := start(t, 0)
 		service := n.as("service", "", "svc")
 		service.talk("SUB svc 1|PING|", "PONG|")
 		heap := func() int64 {
@@ -222,8 +222,8 @@ func TestRequestsUnderAGrantLeaveNothingOnTheHeap(t *testing.T) {
 func TestAddressesOfOtherNodesAreSentInsideTLS(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		cert := testca.New(t, "demo").Client("c", fsm.RoleRead, time.Hour)
-		n := startWith(t, fsm.Version6, Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequestClientCert}})
-		n.do(fsm.SetMember{Member: fsm.Member{ID: "n2", Supports: fsm.Version6, Addresses: map[string][]string{Listener: {"n2:4222"}}}})
+		n := startWith(t, Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequestClientCert}})
+		n.do(fsm.SetMember{Member: fsm.Member{ID: "n2", Supports: fsm.ProgramVersion, Addresses: map[string][]string{Listener: {"n2:4222"}}}})
 		c := n.dial()
 		c.Conn = tls.Client(c.Conn, &tls.Config{Certificates: []tls.Certificate{cert}, InsecureSkipVerify: true})
 		c.r = bufio.NewReader(c.Conn)
@@ -244,7 +244,7 @@ func (b *behind) CatchUp(context.Context) error { return b.catchUp() }
 func TestUnknownTokenIsRefusedOnlyByANodeThatHasCaughtUp(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		source := &behind{catchUp: func() error { return errors.New("the disk is full") }}
-		n := startWith(t, fsm.Version7, Config{Standing: source})
+		n := startWith(t, Config{Standing: source})
 		n.as("known", ">", ">")
 		const connect = `CONNECT {"verbose":false,"auth_token":"new"}|PING|`
 		n.dial().talk(connect, "$")

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/syncbuf"
 	"floe/scripts/floetest/virtual"
@@ -34,7 +33,7 @@ func TestBadInputIsCountedAndExplainedButAHealthCheckIsNot(t *testing.T) {
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			var log syncbuf.Buffer
-			n := startWith(t, fsm.Version4, Config{TLS: tt.tls, Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
+			n := startWith(t, Config{TLS: tt.tls, Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
 			tt.client(n.dial().Conn.(*memnet.Conn))
 			virtual.Wait()
 			var want uint64

@@ -68,7 +68,7 @@ type testCluster struct {
 
 func (c *testCluster) Alive(id string) bool { return id != "n3" || !c.n3Down.Load() }
 
-func startCluster(t *testing.T, version uint32) *testCluster {
+func startCluster(t *testing.T) *testCluster {
 	c := &testCluster{Cluster: fakecluster.New(fsm.New(fsm.Config{}))}
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
@@ -86,9 +86,9 @@ func startCluster(t *testing.T, version uint32) *testCluster {
 		}
 		n := &node{Cluster: c.Cluster, t: t}
 		if *at = n; len(events) == 0 {
-			n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version})
+			n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 		}
-		n.do(fsm.SetMember{Member: fsm.Member{ID: id, Supports: version}})
+		n.do(fsm.SetMember{Member: fsm.Member{ID: id, Supports: fsm.ProgramVersion}})
 		e := native.New(native.Config{Node: id, Group: c, Hub: delivery.New(delivery.Config{Group: c}), Open: open})
 		events[id] = e
 		running.Go(func() { _ = e.Run(t.Context()) })
@@ -137,7 +137,7 @@ func TestWaitsForOtherNodesOverlap(t *testing.T) {
 		"order of lines": {"SUB other.# #|PING|SUB . x|", "PONG|-ERR 'Invalid Subject'|"},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			cluster := startCluster(t, fsm.Version4)
+			cluster := startCluster(t)
 			cluster.interestDelay = roundTrip
 			cluster.n2.connect("").respond()
 			caller := cluster.n1.connect("")
@@ -153,7 +153,7 @@ func TestWaitsForOtherNodesOverlap(t *testing.T) {
 
 func TestPongFollowsAcknowledgementButDelaysNothing(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		cluster := startCluster(t, fsm.Version4)
+		cluster := startCluster(t)
 		cluster.n2.connect("").respond()
 		c, remote := cluster.n1.connect(""), cluster.n2.connect("")
 		cluster.n3Frozen.Store(true)
@@ -166,7 +166,7 @@ func TestPongFollowsAcknowledgementButDelaysNothing(t *testing.T) {
 
 func TestHeldMessagesOutliveTheirPublisherInOrder(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		cluster := startCluster(t, fsm.Version4)
+		cluster := startCluster(t)
 		reader, from := cluster.n2.connect(""), cluster.n1.connect("")
 		reader.talk("SUB a.* 1|PING|", "PONG|")
 		payload := strings.Repeat("x", 8000) // in all, more than a client may have waiting
@@ -183,7 +183,7 @@ func TestHeldMessagesOutliveTheirPublisherInOrder(t *testing.T) {
 func TestShortLivedClientsDoNotWaitForUnresponsiveNode(t *testing.T) {
 	for name, reported := range map[string]bool{"reported by gossip": true, "found by an earlier client": false} {
 		memnet.Run(t, name, func(t *testing.T) {
-			cluster := startCluster(t, fsm.Version4)
+			cluster := startCluster(t)
 			cluster.n3Frozen.Store(true)
 			if cluster.n3Down.Store(reported); !reported {
 				impatient := cluster.n1.connect("")
@@ -214,44 +214,42 @@ func TestShortLivedClientsDoNotWaitForUnresponsiveNode(t *testing.T) {
 func TestSlowReaderDelaysNoOtherSubject(t *testing.T) {
 	const publishers, size, interval = 4, 16_000, 500 * time.Microsecond // 32 MB/s each
 	const messages = 600
-	for _, version := range []uint32{fsm.Version4, fsm.Version5} {
-		memnet.Run(t, fmt.Sprint("version ", version), func(t *testing.T) {
-			cluster := startCluster(t, version)
-			slow, probe, from := cluster.n2.connect(""), cluster.n2.connect(""), cluster.n1.connect("")
-			slow.talk("SUB bulk 1|PING|", "PONG|")
-			probe.talk("SUB probe 1|PING|", "PONG|")
-			var all sync.WaitGroup
-			defer all.Wait()
-			message, began := fmt.Appendf(nil, "PUB bulk %d\r\n%s\r\n", size, make([]byte, size)), time.Now()
-			for range publishers {
-				c := cluster.n1.connect("")
-				all.Go(func() {
-					for range messages {
-						_, _ = c.Write(message) // the reader notices a failure
-						time.Sleep(interval)
-					}
-					if slowed := time.Since(began) > messages*interval; slowed != (version >= fsm.Version5) {
-						t.Errorf("publisher was slowed = %t", slowed)
-					}
-				})
-			}
+	memnet.Test(t, func(t *testing.T) {
+		cluster := startCluster(t)
+		slow, probe, from := cluster.n2.connect(""), cluster.n2.connect(""), cluster.n1.connect("")
+		slow.talk("SUB bulk 1|PING|", "PONG|")
+		probe.talk("SUB probe 1|PING|", "PONG|")
+		var all sync.WaitGroup
+		defer all.Wait()
+		message, began := fmt.Appendf(nil, "PUB bulk %d\r\n%s\r\n", size, make([]byte, size)), time.Now()
+		for range publishers {
+			c := cluster.n1.connect("")
 			all.Go(func() {
-				for i := range publishers * messages {
-					if _, _, ok := slow.message(); !ok {
-						t.Errorf("the slow reader got only %d messages", i)
-						return
-					}
-					time.Sleep(size * time.Second / 18e6)
+				for range messages {
+					_, _ = c.Write(message) // the reader notices a failure
+					time.Sleep(interval)
+				}
+				if time.Since(began) <= messages*interval {
+					t.Error("the publisher was not slowed")
 				}
 			})
-			for range 20 {
-				time.Sleep(30 * time.Millisecond)
-				sent := time.Now()
-				from.talk("PUB probe 0||", "")
-				if probe.talk("", "MSG probe 1 0||"); time.Since(sent) > roundTrip {
-					t.Fatalf("a probe took %v, want half a round trip", time.Since(sent))
+		}
+		all.Go(func() {
+			for i := range publishers * messages {
+				if _, _, ok := slow.message(); !ok {
+					t.Errorf("the slow reader got only %d messages", i)
+					return
 				}
+				time.Sleep(size * time.Second / 18e6)
 			}
 		})
-	}
+		for range 20 {
+			time.Sleep(30 * time.Millisecond)
+			sent := time.Now()
+			from.talk("PUB probe 0||", "")
+			if probe.talk("", "MSG probe 1 0||"); time.Since(sent) > roundTrip {
+				t.Fatalf("a probe took %v, want half a round trip", time.Since(sent))
+			}
+		}
+	})
 }

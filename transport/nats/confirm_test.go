@@ -29,7 +29,7 @@ func (stalledSenders) Close()                {}
 func TestPongAcknowledgesOnlyStoredMessagesOfDurableTopics(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n, dir := &node{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t}, filepath.Join(t.TempDir(), "spool")
-		n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version6})
+		n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 		n.do(fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
 			fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}}}})
 		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 64 << 10})

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 )
 
@@ -28,7 +27,7 @@ func TestBacklogIsReportedIfTheServerDisconnects(t *testing.T) {
 		}, 1, false},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			n := start(t, fsm.Version4, tt.sendTimeout)
+			n := start(t, tt.sendTimeout)
 			c := n.connect(`,"name":"slow"`)
 			c.talk("SUB a 1|PING|", "PONG|")
 			flood(n.connect(""))

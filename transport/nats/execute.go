@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 
-	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/clients"
 	"floe/transport/native"
@@ -99,8 +98,6 @@ func (c *conn) connect(text []byte) error {
 		return errProtocol
 	case o.NoResponders && !o.Headers:
 		return errNoResponders
-	case c.server.config.Group.View().Version < fsm.Version4:
-		return errUpgrade
 	}
 	if err := c.authenticate(cmp.Or(o.Token, o.Password)); err != nil {
 		return err

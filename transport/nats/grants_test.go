@@ -38,7 +38,7 @@ var withEmptyGrant = map[string][2]string{
 
 func TestEveryVerbHasAGrantRule(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version5, 0)
+		n := start(t, 0)
 		n.do(fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous}})
 		for _, verb := range verbs {
 			rule, known := withEmptyGrant[verb]
@@ -63,7 +63,7 @@ func TestEveryVerbHasAGrantRule(t *testing.T) {
 
 func TestJetStreamRequestFailsAtOnceUnderAGrantThatOmitsIt(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version5, 0)
+		n := start(t, 0)
 		n.do(fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous, Publish: []string{"a"}, Subscribe: []string{"a"}}})
 		c := n.connect(`,"headers":true,"no_responders":true`)
 		c.talk("SUB _INBOX.x.* 1|PUB $JS.API.INFO _INBOX.x.1 0||",
@@ -100,7 +100,7 @@ func BenchmarkPublishWithGrants(b *testing.B) {
 
 func serveWithGrants(b *testing.B, grants int) (address string) {
 	g := fakecluster.New(fsm.New(fsm.Config{}))
-	ops := []fsm.Op{fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version5}}
+	ops := []fsm.Op{fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion}}
 	for i := range grants {
 		patterns := []string{"lab.>", "plant.*.temp"}
 		who := fmt.Sprintf("127.%d.%d.0/24", i>>8, i&255)

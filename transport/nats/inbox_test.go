@@ -20,7 +20,7 @@ func (n *node) as(name, publish, subscribe string) *client {
 
 func TestPrivateReplyFollowsItsRequesterToAnotherNode(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := startCluster(t, fsm.Version6)
+		c := startCluster(t)
 		asker, service, spy := c.n1.as("asker", "svc", ""), c.n2.as("service", "", "svc"), c.n2.as("spy", "own", "own")
 		service.talk("SUB svc 1|PING|", "PONG|")
 		spy.talk("SUB _INBOX.a.* 1|SUB > 2|PING|", "PONG|")
@@ -46,7 +46,7 @@ func TestPrivateReplyFollowsItsRequesterToAnotherNode(t *testing.T) {
 
 func TestRequestCannotMakeAResponderPublishOutsideTheGrant(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version6, 0)
+		n := start(t, 0)
 		team, door := n.as("team", "svc _INBOX.>", "cmd.>"), n.as("door", ">", "svc cmd.>")
 		door.talk("SUB svc 1|SUB cmd.> 2|PING|", "PONG|")
 		team.talk("SUB cmd.open 1|PUB svc cmd.open 0||", "")
@@ -62,7 +62,7 @@ func TestRequestCannotMakeAResponderPublishOutsideTheGrant(t *testing.T) {
 
 func TestAnswerOutsideInboxesAndGrantExpires(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version6, 0)
+		n := start(t, 0)
 		asker, service := n.as("asker", ">", ">"), n.as("service", "", "svc")
 		service.talk("SUB svc 1|PING|", "PONG|")
 		asker.talk("PUB svc done 0||PUB svc _INBOX_app.1 0||", "")
@@ -79,7 +79,7 @@ func TestAnswerOutsideInboxesAndGrantExpires(t *testing.T) {
 
 func TestOtherNodesKnowOnlyThePermittedPartOfAPattern(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := startCluster(t, fsm.Version6)
+		c := startCluster(t)
 		a, b := c.n1.as("a", ">", ""), c.n2.as("b", "", "b.> *.x")
 		b.talk("SUB > 1|SUB b.q w 2|PING|", "PONG|")
 		a.talk("PUB b.x 0||PUB b.y 0||", "")
@@ -95,7 +95,7 @@ func TestOtherNodesKnowOnlyThePermittedPartOfAPattern(t *testing.T) {
 
 func TestLiveNodeWhoseEventsDoNotArriveIsAProblem(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := startCluster(t, fsm.Version6)
+		c := startCluster(t)
 		c.n3Frozen.Store(true)
 		c.n1.connect("").talk("SUB a 1|", "")
 		for i, step := range []struct{ frozen, down, reported bool }{{true, false, true}, {true, true, false}, {true, false, true}, {}} {
@@ -112,7 +112,7 @@ func TestLiveNodeWhoseEventsDoNotArriveIsAProblem(t *testing.T) {
 func TestEqualMessagesInOneWriteAreTreatedAlike(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const count = 200
-		n := start(t, fsm.Version6, 0)
+		n := start(t, 0)
 		asker, service := n.as("asker", "svc", ""), n.as("service", "events", "svc")
 		service.talk("SUB svc 1|PING|", "PONG|")
 		asker.talk("SUB _INBOX.a 1|"+strings.Repeat("PUB svc _INBOX.a 1|q|", count)+"PING|", "PONG|")
@@ -130,7 +130,7 @@ func TestEqualMessagesInOneWriteAreTreatedAlike(t *testing.T) {
 
 func TestLongestReplySubjectCanBeAnswered(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version6, 0)
+		n := start(t, 0)
 		asker, service := n.as("asker", "s", ""), n.as("service", "", "s")
 		service.talk("SUB s 1|PING|", "PONG|")
 		inbox := "_INBOX.a." + strings.Repeat("x", maxLine-len("s _INBOX.a. 0"))

@@ -41,7 +41,6 @@ const (
 	errAuthTimeout    protocolError = "Authentication Timeout"
 	errExpired        protocolError = "User Authentication Expired"
 	errRevoked        protocolError = "User Authentication Revoked"
-	errUpgrade        protocolError = "NATS is available once all nodes of the cluster are upgraded"
 )
 
 type verb int

@@ -321,8 +321,6 @@ func (s *Server) logViolation(nc net.Conn, err protocolError, unparsed []byte) {
 	switch {
 	case err == errAuthorization:
 		s.logDenied(nc, "no valid token or certificate")
-	case err == errUpgrade:
-		s.gate.Warn("client refused", "peer", nc.RemoteAddr(), "reason", err)
 	case beginsHTTP(unparsed):
 		s.gate.BadInput(nc.RemoteAddr(), noWebSocket)
 	default:

@@ -43,13 +43,13 @@ func (n *node) do(op fsm.Op) {
 	}
 }
 
-func start(t *testing.T, version uint32, sendTimeout time.Duration) *node {
-	return startWith(t, version, Config{SendTimeout: sendTimeout})
+func start(t *testing.T, sendTimeout time.Duration) *node {
+	return startWith(t, Config{SendTimeout: sendTimeout})
 }
 
-func startWith(t *testing.T, version uint32, config Config) *node {
+func startWith(t *testing.T, config Config) *node {
 	n := &node{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t}
-	n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version})
+	n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	config.Node, config.Group = "n1", n
 	n.hub = delivery.New(delivery.Config{Group: n})
 	config.Native = native.New(native.Config{Node: "n1", Group: n, Hub: n.hub})
@@ -142,22 +142,13 @@ func TestServerRespondsToOperations(t *testing.T) {
 		"no line end":      {"ZZZ", "-ERR 'Unknown Protocol Operation'|$"},
 		"large payload":    {full + "PUB a 1048577|xxxx", "-ERR 'Maximum Payload Violation'|$"},
 	} {
-		t.Run(name, func(t *testing.T) { start(t, fsm.Version4, time.Minute).dial().talk(c[0], c[1]) })
+		t.Run(name, func(t *testing.T) { start(t, time.Minute).dial().talk(c[0], c[1]) })
 	}
-}
-
-func TestClientsAreRefusedBeforeClusterVersion4(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version4-1, time.Minute)
-		n.dial().talk("SUB a 1|", errUpgrade.line()+"$")
-		n.do(fsm.RaiseVersion{Version: fsm.Version4})
-		n.connect("")
-	})
 }
 
 func TestTokensApplyToOpenConnections(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version4, time.Minute)
+		n := start(t, time.Minute)
 		anonymous := n.connect("")
 		for _, role := range []fsm.Role{fsm.RoleCluster, fsm.RoleRead} {
 			n.do(fsm.SetToken{Token: fsm.Token{Name: string(role), Role: role, Hash: fsm.HashToken(string(role))}})
@@ -186,7 +177,7 @@ func flood(c *client) string {
 }
 
 func TestBacklogIsWrittenBeforePongAndDrain(t *testing.T) {
-	n := start(t, fsm.Version4, time.Minute)
+	n := start(t, time.Minute)
 	slow, publisher := n.connect(""), n.connect(`,"protocol":1`)
 	slow.talk("SUB a 1|PING|", "PONG|")
 	slow.talk("PING|", flood(publisher)+"PONG|")
@@ -199,7 +190,7 @@ func TestBacklogIsWrittenBeforePongAndDrain(t *testing.T) {
 
 func TestSlowClientMayKeepSendingUntilItsHostHasTheBacklog(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version4, time.Hour)
+		n := start(t, time.Hour)
 		slow, publisher := n.connect(""), n.connect("")
 		slow.SetDeadline(time.Now().Add(time.Hour))
 		slow.talk("SUB a 1|PING|", "PONG|")
@@ -216,7 +207,7 @@ func TestSlowClientMayKeepSendingUntilItsHostHasTheBacklog(t *testing.T) {
 
 func TestClientThatReadsNothingIsClosed(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version4, 10*time.Second)
+		n := start(t, 10*time.Second)
 		c := n.connect("")
 		c.talk("SUB a 1|PING|", "PONG|")
 		publisher := n.connect("")
@@ -233,7 +224,7 @@ func TestClientThatReadsNothingIsClosed(t *testing.T) {
 
 func TestUnansweredPingsCloseConnection(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version4, time.Minute)
+		n := start(t, time.Minute)
 		client := n.connect("")
 		for c := range n.server.open() {
 			for range maxPings + 1 {
@@ -246,7 +237,7 @@ func TestUnansweredPingsCloseConnection(t *testing.T) {
 
 func TestOnlyClientsThatNeedCredentialsMustSpeakFirst(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		n := start(t, fsm.Version4, time.Minute)
+		n := start(t, time.Minute)
 		patient := n.dial()
 		time.Sleep(3 * connectTimeout)
 		patient.talk("PING|", "PONG|")
@@ -261,7 +252,7 @@ func TestClientsOverALimitAreTold(t *testing.T) {
 		admits int
 	}{"in all": {Config{MaxConnections: 300}, 300}, "per address": {Config{MaxPerAddress: 3}, 3}} {
 		memnet.Run(t, name, func(t *testing.T) {
-			n := startWith(t, fsm.Version4, c.config)
+			n := startWith(t, c.config)
 			dial := func() *client {
 				nc := memnet.DialFrom(t, "10.9.0.2", n.address)
 				c := &client{nc, t, bufio.NewReader(nc)}
@@ -298,7 +289,7 @@ func TestInfoNamesClusterAndAddresses(t *testing.T) {
 		"published":     {Config{Published: "me:1"}, "me:1", `"host":"me","port":1,`},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			n := startWith(t, fsm.Version4, c.config)
+			n := startWith(t, c.config)
 			for i, at := range strings.Fields(c.members) {
 				m := fsm.Member{ID: fmt.Sprint("n", i+1), Addresses: map[string][]string{Listener: {at}}}
 				n.do(fsm.SetMember{Member: m})
@@ -311,7 +302,7 @@ func TestInfoNamesClusterAndAddresses(t *testing.T) {
 
 func TestIdleConnectionsKeepNoLargeBuffers(t *testing.T) {
 	const clients = 32
-	n, message := start(t, fsm.Version4, time.Minute), "PUB a 1000000|"+strings.Repeat("x", 1e6)+"|PING|"
+	n, message := start(t, time.Minute), "PUB a 1000000|"+strings.Repeat("x", 1e6)+"|PING|"
 	heap := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()
@@ -331,7 +322,7 @@ func TestIdleConnectionsKeepNoLargeBuffers(t *testing.T) {
 func TestEachRemovalClosesQuietConnections(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var removed atomic.Bool
-		n := startWith(t, fsm.Version6, Config{Removed: removed.Load})
+		n := startWith(t, Config{Removed: removed.Load})
 		for range 2 {
 			c := n.connect("")
 			time.Sleep(2 * removalInterval)

@@ -124,9 +124,6 @@ func (f *follower) fetch(ctx context.Context) (response, error) {
 func (f *follower) step(ctx context.Context, r response, reach map[string]inventory.Reach) error {
 	v := f.config.Group.View()
 	facts := v.Routes.Facts
-	if !facts.KeepsExceptions() {
-		reach = nil // nothing can be withheld until all nodes are upgraded
-	}
 	before := itemsOf(facts, f.part)
 	after := f.tracker.Step(inventory.Round{
 		Items: before, List: r.list, Unpolled: f.url == "", Standby: v.Distribution.Standby,

@@ -13,10 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"floe/fsm"
 	"floe/scripts/floetest/absence"
-	"floe/scripts/floetest/fakecluster"
-	"floe/scripts/floetest/memnet"
 	"floe/transport/nbi"
 )
 
@@ -87,24 +84,6 @@ func TestHundredsOfUnreachableSubscribersAreAllWithheld(t *testing.T) {
 		}
 		p.restartDatabase()
 		p.after(settleTime, everything)
-	})
-}
-
-func TestCallsWorkWithoutListsBeforeAllNodesAreUpgraded(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
-		g.must(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version5})
-		p := runningRIC(t, g)
-		p.setDown("appmgr", true)
-		p.restartDatabase()
-		p.register("b")
-		p.subscribe(1, "b")
-		p.after(0, "1>b E2T>e g>e xApp>a xApp>b")
-		for _, proposal := range g.Proposals() {
-			if fsm.MinVersion(proposal.Op) > fsm.Version5 {
-				t.Errorf("proposed %+v", proposal.Op)
-			}
-		}
 	})
 }
 

@@ -242,7 +242,7 @@ func (f *Found) subscriptions(now *derive.Facts, config derive.Config, records [
 	// submgr goes on listing the subscriptions of an undeployed xApp. If they were deleted here, a poll would route them.
 	for _, sub := range now.Subscriptions() {
 		for _, endpoint := range sub.Endpoints {
-			if now.KeepsExceptions() && !xapps[xappItem(endpoint)] && !slices.Contains(endpoints[sub.SubID], endpoint) {
+			if !xapps[xappItem(endpoint)] && !slices.Contains(endpoints[sub.SubID], endpoint) {
 				it := subscriberItem(sub.SubID, endpoint)
 				c.Subscriptions = append(c.Subscriptions, derive.Subscription{SubID: sub.SubID, Endpoints: []string{endpoint}})
 				c.Exceptions = append(c.Exceptions, derive.Exception{Item: it, State: derive.Orphaned})

@@ -8,7 +8,6 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
-	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/nbi"
 )
@@ -189,21 +188,6 @@ func TestStandbyFollowsTheListsButNotALostDatabase(t *testing.T) {
 		p.after(20*time.Second, everything)
 		p.restartDatabase()
 		p.after(settleTime, everything)
-	})
-}
-
-func TestNothingIsWithheldUntilAllNodesAreUpgraded(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
-		g.must(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version5})
-		p := runningRIC(t, g)
-		p.restartDatabase()
-		p.setDown("e", true)
-		p.subscribe(1, "b")
-		p.after(settleTime, "1>b E2T>e g>e xApp>a")
-		p.wantProblems("E2T e:1")
-		g.must(t, fsm.RaiseVersion{Version: fsm.Version6})
-		p.after(settleTime, "1>b xApp>a")
 	})
 }
 

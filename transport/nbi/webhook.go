@@ -78,7 +78,7 @@ func registration(facts *derive.Facts, announced []derive.XApp, pulled bool) (ch
 		for _, in := range x.Instances {
 			concerns := func(e derive.Exception) bool { return e.Item.Endpoint == in.Endpoint() }
 			lacksRoutes := slices.ContainsFunc(facts.Exceptions(), concerns) || slices.Contains(facts.Unreachable(), in.Endpoint())
-			if facts.KeepsExceptions() && (!pulled || lacksRoutes) {
+			if !pulled || lacksRoutes {
 				changes = append(changes, derive.Change{Kind: derive.Register, Endpoint: in.Endpoint()})
 			}
 		}

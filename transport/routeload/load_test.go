@@ -1,6 +1,7 @@
 package routeload_test
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,7 +17,7 @@ import (
 
 func newGroup() *fakecluster.Cluster {
 	g := fakecluster.New(fsm.New(fsm.Config{}))
-	_, _ = g.Commit(fsm.Init{ClusterID: "c", Version: 2})
+	_, _ = g.Commit(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion})
 	return g
 }
 
@@ -78,7 +79,7 @@ func TestLoadAppliesSmallAndLargeTables(t *testing.T) {
 func TestLargeLoadRestartsAfterConcurrentChange(t *testing.T) {
 	g := newGroup()
 	beforeSecondPart(g, sync.OnceValue(func() error { return assign(g, "e1:1") }))
-	r, err := routeload.New(g).Load(t.Context(), update(t, table(tooManyForOneCommand)), fsm.Condition{}, "")
+	r, err := routeload.New(g).Load(t.Context(), update(t, tooLargeTable()), fsm.Condition{}, "")
 	if err != nil || r.Routes != tooManyForOneCommand || r.MEIDs != 1 {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -86,7 +87,7 @@ func TestLargeLoadRestartsAfterConcurrentChange(t *testing.T) {
 
 func TestLargeLoadSucceedsWhileMEIDsKeepMovingUnlessItHasACondition(t *testing.T) {
 	g := fakecluster.New(fsm.New(fsm.Config{}))
-	if _, err := g.Commit(fsm.Init{ClusterID: "c", Version: fsm.Version3}); err != nil {
+	if _, err := g.Commit(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion}); err != nil {
 		t.Fatal(err)
 	}
 	moves := 0
@@ -108,8 +109,19 @@ func TestLargeLoadSucceedsWhileMEIDsKeepMovingUnlessItHasACondition(t *testing.T
 	}
 }
 
-// tooManyForOneCommand is a number of routes that take over 1 MiB in the cluster of newGroup, which does not compress.
+// tooManyForOneCommand is a number of routes that take over 1 MiB if they cannot be compressed.
 const tooManyForOneCommand = 40_000
+
+// tooLargeTable returns that many routes, to hosts with random names.
+func tooLargeTable() string {
+	var b strings.Builder
+	b.WriteString("newrt|start\n")
+	for i := range tooManyForOneCommand {
+		fmt.Fprintf(&b, "mse|100|%d|%s:1\n", i, strings.ToLower(rand.Text()))
+	}
+	b.WriteString("newrt|end\n")
+	return b.String()
+}
 
 func TestInterruptedLoadIsStagedAgainIfItIsTooLargeForOneCommand(t *testing.T) {
 	g := newGroup()
@@ -123,7 +135,7 @@ func TestInterruptedLoadIsStagedAgainIfItIsTooLargeForOneCommand(t *testing.T) {
 		return assign(g, "e1:1")
 	})
 
-	_, err := routeload.New(g).Load(t.Context(), update(t, table(tooManyForOneCommand)), fsm.Condition{}, "")
+	_, err := routeload.New(g).Load(t.Context(), update(t, tooLargeTable()), fsm.Condition{}, "")
 	if !errors.Is(err, down) {
 		t.Errorf("error = %v after %d attempts to stage, want that of the second", err, attempts)
 	}
@@ -137,7 +149,7 @@ func TestAbandonedLargeLoadChangesNothing(t *testing.T) {
 		n++
 		return assign(g, fmt.Sprintf("e%d:1", n))
 	})
-	_, err := routeload.New(g).Load(t.Context(), update(t, table(tooManyForOneCommand)), fsm.Condition{}, "")
+	_, err := routeload.New(g).Load(t.Context(), update(t, tooLargeTable()), fsm.Condition{}, "")
 	if !errors.Is(err, fsm.ErrNoLoad) || !strings.Contains(err.Error(), "pause them") || n != 5 || g.View().Routes.Loaded.Table.Len() != 0 {
 		t.Errorf("after %d tries: %v", n, err)
 	}

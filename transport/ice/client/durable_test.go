@@ -14,7 +14,6 @@ import (
 
 func (g *group) setPolicy(p fsm.Policy) {
 	p.Pattern = "a"
-	g.must(fsm.RaiseVersion{Version: fsm.Version6})
 	g.must(fsm.SetPolicy{Policy: p})
 }
 

@@ -366,7 +366,7 @@ type group struct {
 
 func newGroup(t testing.TB) *group {
 	g := &group{fakecluster.New(fsm.New(fsm.Config{})), t}
-	g.must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: 1})
+	g.must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	g.must(fsm.CreateTopic{Name: "a"})
 	return g
 }

@@ -127,7 +127,6 @@ func startLine(t *testing.T, c lineCase) *lineRun {
 	if c.IceStorm {
 		target = r.far.asIceStorm()
 	}
-	r.near.group.must(fsm.RaiseVersion{Version: fsm.Version6})
 	for i, l := range c.Links {
 		topic := strconv.Itoa(i)
 		r.near.group.must(fsm.CreateTopic{Name: topic})

@@ -239,7 +239,6 @@ func TestOnewayWritesDoNotExtendTheWaitForAReply(t *testing.T) {
 
 // retryOnB makes topic "b" durable, and repeats its hung events.
 func (p *slowProcess) retryOnB() {
-	p.group.must(fsm.RaiseVersion{Version: fsm.Version7})
 	p.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "b", Durable: true, Retry: 5 * time.Second}})
 	p.subscribeTwowayToB()
 }
@@ -299,7 +298,6 @@ func TestRetryKeepsADurableSubscriberWhoseOnlyThreadWorksUntilItsHeartbeatsEnd(t
 	memnet.Test(t, func(t *testing.T) {
 		const keep = 5 * time.Minute
 		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
-		p.group.must(fsm.RaiseVersion{Version: fsm.Version7})
 		p.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "b", Durable: true, Keep: keep, Retry: 5 * time.Second}})
 		subscribed := p.subscribeTwowayToB()
 		p.Topic("b").Publish(event("long"), nil)

@@ -42,8 +42,9 @@ func eachRepeatingWithMemory(t *testing.T, memory int64, test func(*repeating)) 
 			r.budget = budget
 			r.fixture = newFixture(t, Config{SendTimeout: 2 * time.Second, Timeouts: Timeouts{Silence: Never}}, delivery.Config{
 				Budget: budget, Interval: 4 * time.Second, FirstDelay: 500 * time.Millisecond,
-				Record: func(_ string, _ time.Time, e proto.Event) []byte { return fmt.Appendf(nil, "%s\n", e.Operation) }})
-			r.group.must(fsm.RaiseVersion{Version: fsm.Version7})
+				Record: func(_ string, _ delivery.Recipient, _ time.Time, e proto.Event) []byte {
+					return fmt.Appendf(nil, "%s\n", e.Operation)
+				}})
 			r.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Keep: 4 * time.Second, Retry: 8 * time.Second}})
 			r.group.subscribe("s", proxyTo(mode, r.server.endpoint(), r.server.endpoint()), qos)
 			test(r)

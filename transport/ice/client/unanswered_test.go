@@ -123,7 +123,6 @@ func TestSubscribingAgainAtTheSameProxyRepeatsNothingAndAppliesTheNewQoS(t *test
 	for window, qos := range map[int][]topics.Setting{twowayWindow: nil, 1: {ordered}} {
 		memnet.Test(t, func(t *testing.T) {
 			s, st := newServer(t, always(holdReply)), newDurable(t, Config{})
-			st.group.must(fsm.RaiseVersion{Version: fsm.Version7})
 			st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
 			st.publish(names(20)...)
 			for range 2 {
@@ -149,7 +148,6 @@ func TestSubscribingAgainAtTheSameProxyRepeatsNothingAndAppliesTheNewQoS(t *test
 func TestNewRetryCountDoesNotWaitForTheEventsInFlight(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s, st := newServer(t, always(holdReply)), newDurable(t, Config{})
-		st.group.must(fsm.RaiseVersion{Version: fsm.Version7})
 		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
 		st.publish("e0")
 		time.Sleep(time.Second)
@@ -166,7 +164,6 @@ func TestNewRetryCountDoesNotWaitForTheEventsInFlight(t *testing.T) {
 func TestSubscribingAgainInAnotherModeRepeatsNothing(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s, st := newServer(t, always(holdReply)), newDurable(t, Config{})
-		st.group.must(fsm.RaiseVersion{Version: fsm.Version7})
 		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
 		st.publish(names(20)...)
 		time.Sleep(time.Second)
@@ -188,7 +185,9 @@ func TestDurableLinkSetsAsideOnlyTheEventsThatAreTooLarge(t *testing.T) {
 		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: r.spool, SpoolBytes: 1 << 20})
 		t.Cleanup(budget.Close)
 		st := newFixture(t, Config{Clusters: f}, delivery.Config{Budget: budget,
-			Record: func(_ string, _ time.Time, e proto.Event) []byte { return slices.Concat(e.Operation, []byte("\n")) }})
+			Record: func(_ string, _ delivery.Recipient, _ time.Time, e proto.Event) []byte {
+				return slices.Concat(e.Operation, []byte("\n"))
+			}})
 		st.group.setPolicy(fsm.Policy{Durable: true})
 		st.group.linkTo(otherCluster)
 		st.stream(0, 20, 100, 10*time.Millisecond)
@@ -211,7 +210,6 @@ func TestRepliesToOtherNodesExcuseOneSendTimeoutForEach(t *testing.T) {
 				s := newServer(t, freezes)
 				st := newDurable(t, Config{SendTimeout: 20 * time.Second, Timeouts: Timeouts{Silence: silence},
 					RepliedElsewhere: func(context.Context, []byte, time.Duration) (bool, int) { return replied, 2 }})
-				st.group.must(fsm.RaiseVersion{Version: fsm.Version7})
 				st.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Retry: retry}})
 				st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
 				st.publish("e")

@@ -30,7 +30,7 @@ func newGroup(t *testing.T) (g *fakecluster.Cluster, do func(...fsm.Op)) {
 			}
 		}
 	}
-	do(fsm.Init{ClusterID: "c", Version: fsm.Version8})
+	do(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion})
 	return g, do
 }
 

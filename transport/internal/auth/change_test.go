@@ -16,7 +16,7 @@ type laggingGroup struct {
 }
 
 func (g *laggingGroup) View() *fsm.View {
-	return &fsm.View{Version: fsm.Version7, Index: 1 + min(g.reads, 1)}
+	return &fsm.View{Version: fsm.ProgramVersion, Index: 1 + min(g.reads, 1)}
 }
 
 func (g *laggingGroup) Read(context.Context) (*fsm.View, error) {

@@ -43,14 +43,14 @@ func (m *Manager) AwaitE2Ts(ctx context.Context, version uint64) {
 	m.await(ctx, v, awaitRequest{Apps: apps, Version: version})
 }
 
-// await passes a request to the nodes that serve its apps. Below cluster version 6, only local apps are awaited.
+// await passes a request to the nodes that serve its apps.
 func (m *Manager) await(ctx context.Context, v *fsm.View, r awaitRequest) {
 	ctx, cancel := context.WithTimeout(ctx, maxAwait)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	byNode := map[string][]string{}
 	for _, name := range r.Apps {
-		if a, _ := v.App(name); a.Node == m.node || a.Node != "" && v.Version >= fsm.Version6 {
+		if a, _ := v.App(name); a.Node != "" {
 			byNode[a.Node] = append(byNode[a.Node], name)
 		}
 	}

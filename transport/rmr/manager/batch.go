@@ -67,7 +67,7 @@ func (b *batcher) propose(ctx context.Context, op fsm.Op, from string) (fsm.Resu
 			update.Assign = o.Assign
 		}
 	}
-	if batchSize(update) > 0 && b.group.View().Version >= fsm.Version4 {
+	if batchSize(update) > 0 {
 		result, err := b.submit(ctx, update)
 		if !errors.Is(err, fsm.ErrApp) { // a refusal may concern another request in the batch
 			return result, err

@@ -46,8 +46,8 @@ type unsent struct{ error }
 
 func (unsent) NotSent() bool { return true }
 
-func newBatchCluster(t *testing.T, version uint32, nodes int) *batchCluster {
-	g := &batchCluster{fakeNode: newFakeCluster(t, version, nodes)}
+func newBatchCluster(t *testing.T, nodes int) *batchCluster {
+	g := &batchCluster{fakeNode: newFakeCluster(t, nodes)}
 	g.Intercept(func(fsm.Op) error {
 		time.Sleep(max(0, time.Until(g.elected)) + 10*time.Millisecond)
 		return nil
@@ -61,20 +61,18 @@ func newBatchCluster(t *testing.T, version uint32, nodes int) *batchCluster {
 func TestConcurrentRequestsShareCommands(t *testing.T) {
 	const apps = 300
 	for name, test := range map[string]struct {
-		version     uint32
 		nodes       int
 		unreachable bool
 		election    bool
 		most        uint64 // upper limit on committed commands
 	}{
-		"during an election":                 {fsm.Version4, 3, false, true, 30},
-		"a hundred nodes during an election": {fsm.Version4, 100, false, true, 30},
-		"a hundred nodes":                    {fsm.Version4, 100, false, false, 30},
-		"no call gets through":               {fsm.Version4, 10, true, false, 100},
-		"cluster version 3":                  {3, 10, false, false, 2 * apps},
+		"during an election":                 {3, false, true, 30},
+		"a hundred nodes during an election": {100, false, true, 30},
+		"a hundred nodes":                    {100, false, false, 30},
+		"no call gets through":               {10, true, false, 100},
 	} {
 		virtual.Test(t, func(t *testing.T) {
-			g := newBatchCluster(t, test.version, test.nodes)
+			g := newBatchCluster(t, test.nodes)
 			g.unreachable = test.unreachable
 			if test.election {
 				g.elected = time.Now().Add(time.Second)
@@ -85,7 +83,7 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 				wg.Go(func() {
 					propose, app := g.nodes[i%test.nodes], fmt.Sprint("app:", i)
 					var registration fsm.Op = fsm.RegisterApp{Name: app}
-					if i%2 == 0 && test.version >= fsm.Version4 {
+					if i%2 == 0 {
 						registration = fsm.UpdateApps{Register: []fsm.RegisterApp{{Name: app + "@earlier:1"}, {Name: app}}}
 					}
 					result, errRegister := propose(t.Context(), registration, "")
@@ -105,7 +103,7 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 
 func TestRefusedOrWithdrawnRequestAffectsNoOther(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g := newBatchCluster(t, fsm.Version4, 10)
+		g := newBatchCluster(t, 10)
 		brief, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		var wg sync.WaitGroup

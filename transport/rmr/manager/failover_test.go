@@ -39,12 +39,6 @@ func inMemory(c *cluster.Config) {
 func newTestCluster(t *testing.T, lease time.Duration) *testCluster {
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // wait for memberlist's last probe
 	c := &testCluster{lease: lease, Cluster: clustertest.New(t, 3, func(c *cluster.Config) { c.Timing = cluster.Fast }, inMemory), t: t, managers: map[string]*testManager{}}
-	c.Wait("cluster version", func() error {
-		if v := c.Nodes[0].View().Version; v < fsm.Version3 {
-			return fmt.Errorf("at %d", v)
-		}
-		return nil
-	})
 	for _, n := range c.Nodes {
 		c.serve(n)
 	}

@@ -169,7 +169,7 @@ func (m *Manager) assign(ctx context.Context) error {
 	m.askOverdue(ctx, regular, leaderOwn)
 	v := m.cfg.Group.View()
 	op := m.tracker.plan(v, time.Now(), regular, leaderOwn)
-	if v.Version < fsm.Version3 || len(op.Out)+len(op.In)+len(op.Assign) == 0 {
+	if len(op.Out)+len(op.In)+len(op.Assign) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)

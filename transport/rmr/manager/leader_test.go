@@ -35,7 +35,7 @@ func TestLeaseDoesNotPermitPushingOlderState(t *testing.T) {
 func TestPlanMarksExpiredNodesOutAndMovesTheirApps(t *testing.T) {
 	now := time.Now()
 	v := &fsm.View{
-		Servers: []fsm.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}},
+		Servers: []fsm.Server{{ID: "n1", Voter: true}, {ID: "n2", Voter: true}, {ID: "n3", Voter: true}},
 		Members: []fsm.Member{{ID: "n1", Addresses: map[string][]string{Listener: {"n1:4561"}}}, {ID: "n2", Addresses: map[string][]string{Listener: {"n2:4561"}}}, {ID: "n3"}, {ID: "n4"}},
 		Apps:    []fsm.App{{Name: "a", Node: "n1", Serial: 1}, {Name: "b", Node: "n3", Serial: 2}, {Name: "c", Node: "gone", Serial: 3}},
 	}
@@ -89,12 +89,21 @@ func TestPlanMarksExpiredNodesOutAndMovesTheirApps(t *testing.T) {
 	}
 }
 
+// votersWithRoutes returns a state in which all the nodes need a lease.
+func votersWithRoutes(ids ...string) *fsm.View {
+	v := &fsm.View{Routes: fsm.Routes{Version: 1}}
+	for _, id := range ids {
+		v.Servers = append(v.Servers, fsm.Server{ID: id, Voter: true})
+	}
+	return v
+}
+
 // A leader grants itself a short lease, so its successor waits only that long. The wait is longer if the previous
 // leader may still hold a regular lease from its time as a follower.
 func TestFormerLeaderIsMarkedOutSooner(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const limit, own = 10 * time.Second, 5 * time.Second
-		v := &fsm.View{Servers: []fsm.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}
+		v := votersWithRoutes("n1", "n2", "n3")
 		for name, test := range map[string]struct {
 			leaders []string // the leaders before n1, for one second each
 			heard   bool
@@ -154,7 +163,7 @@ var _ termProposer = (*cluster.Node)(nil)
 
 func TestLeasesCountFromTheStartOfATerm(t *testing.T) {
 	const lease = time.Second
-	v := &fsm.View{Servers: []fsm.Server{{ID: "n2"}, {ID: "n3"}}}
+	v := votersWithRoutes("n2", "n3")
 	r, now := newLeaseTracker(), time.Now()
 	r.setLeading(true, now)
 	r.enterTerm(1, now)
@@ -181,7 +190,7 @@ func (g slowLeader) IsLeader() bool { return time.Now().After(g.leadsAt) }
 
 func TestLeaderWithSlowFirstCommitMarksDeadNodesOut(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newFakeCluster(t, fsm.ProgramVersion, 2)
+		g := newFakeCluster(t, 2)
 		g.load(t, "mse|100|-1|a:1")
 		serve(t, slowLeader{g, time.Now().Add(time.Second)}, func(c *Config) { c.Lease = time.Second })
 		time.Sleep(3 * time.Second)

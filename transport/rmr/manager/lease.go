@@ -179,7 +179,7 @@ const (
 // extraLease returns how much longer than usual a node's next lease lasts.
 func extraLease(v *fsm.View, node string) time.Duration {
 	m, _ := v.Member(node)
-	if v.Version >= fsm.Version4 && len(v.Servers) > largeCluster && m.NonVoter && nonVoter(v, node) {
+	if len(v.Servers) > largeCluster && m.NonVoter && nonVoter(v, node) {
 		return longerLease
 	}
 	return 0

@@ -38,12 +38,12 @@ type fakeNode struct {
 	leaderChanged wake.Broadcast
 }
 
-func newFakeNode(t testing.TB) *fakeNode { return newFakeCluster(t, fsm.ProgramVersion, 1) }
+func newFakeNode(t testing.TB) *fakeNode { return newFakeCluster(t, 1) }
 
 // newFakeCluster returns n1, the leader of a cluster whose other nodes do not run.
-func newFakeCluster(t testing.TB, version uint32, nodes int) *fakeNode {
+func newFakeCluster(t testing.TB, nodes int) *fakeNode {
 	g := &fakeNode{Cluster: fakecluster.New(fsm.New(fsm.Config{}))}
-	g.must(t, fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: version})
+	g.must(t, fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	var servers []raft.Server
 	for i := range nodes {
 		servers = append(servers, raft.Server{ID: raft.ServerID(fmt.Sprint("n", i+1))})

@@ -40,7 +40,7 @@ func (m *Manager) askOverdue(ctx context.Context, regular, leaderOwn time.Durati
 	var asking sync.WaitGroup
 	for node, expiry := range m.tracker.expiringBy(v, deadline, regular, leaderOwn) {
 		asking.Go(func() {
-			if v.Version >= fsm.Version7 && m.serves(limit, node) {
+			if m.serves(limit, node) {
 				m.tracker.extend(node, time.Now())
 				return
 			}

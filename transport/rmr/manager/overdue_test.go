@@ -37,7 +37,7 @@ func TestNodeWithLateRenewalsKeepsItsAppsWhileItResponds(t *testing.T) {
 		"downed link": {func(context.Context) error { return syscall.EHOSTUNREACH }, 0, 1200 * time.Millisecond},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			g := newFakeCluster(t, fsm.ProgramVersion, 2)
+			g := newFakeCluster(t, 2)
 			g.must(t, fsm.RegisterApp{Name: "a:1", Node: "n2"})
 			m := serve(t, leaderOfSlowNode{g, test.respond}, func(c *Config) { c.Lease = time.Second })
 			for range test.renewals {

@@ -58,8 +58,7 @@ func holdersByRole(v *fsm.View) map[string]bool {
 	nodes := map[string]bool{}
 	inUse := v.Routes.Version > 0 || len(v.Apps) > 0
 	for _, s := range v.Servers {
-		// Below cluster version 4, the leader may run an older release that expects a renewal from every node.
-		if v.Version < fsm.Version4 || inUse && s.Voter || v.Distribution.IsOut(s.ID) {
+		if inUse && s.Voter || v.Distribution.IsOut(s.ID) {
 			nodes[s.ID] = true
 		}
 	}

@@ -18,7 +18,7 @@ import (
 
 // largeView has the voters 000 to 002 and a hundred non-voters. Node N is on host hN.
 func largeView() *fsm.View {
-	v := &fsm.View{Version: fsm.Version4}
+	v := &fsm.View{}
 	for i := range 103 {
 		id := fmt.Sprintf("%03d", i)
 		at := []string{"h" + id + ":1"}
@@ -65,9 +65,6 @@ func TestOnlyNodesThatAffectAppsNeedALease(t *testing.T) {
 	expect("000", "001", "002", "050", "060")
 	v.Apps = append(v.Apps, fsm.App{Name: "b", Node: "070"})
 	expect("000", "001", "002", "050", "060", "070")
-	if v.Version = 3; len(leaseholders(v)) != 103 {
-		t.Error("a leader of the previous release expects every node to renew")
-	}
 }
 
 func TestLeaseTimeoutStartsWhenNodeFirstNeedsALease(t *testing.T) {
@@ -148,7 +145,7 @@ func TestChangeOfTheAppsWakesOnlyTheSessionsThatItConcerns(t *testing.T) {
 
 func TestConnectedSessionIsWokenByTablesAndNodesButNotByOtherApps(t *testing.T) {
 	memnet.Run(t, "changes", func(t *testing.T) {
-		g := newFakeCluster(t, fsm.ProgramVersion, 2)
+		g := newFakeCluster(t, 2)
 		g.load(t, "mse|100|-1|a:1")
 		m := serve(t, g, func(c *Config) { c.Lease = time.Hour })
 		d := newDriver(m.Manager, "x:1") // it does not run, so its signal stays

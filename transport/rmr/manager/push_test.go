@@ -347,7 +347,7 @@ func TestVersionWithoutVisibleChangeIsNotPushed(t *testing.T) {
 // deleted, and their tombstones dropped.
 func TestMEIDDeletedBeforeRegistrationIsRemovedFromApp(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newFakeCluster(t, fsm.Version5, 1) // which drops even a single tombstone
+		g := newFakeNode(t)
 		m := serve(t, g, func(c *Config) { c.AckTimeout, c.Lease = 100*time.Millisecond, shortLease })
 		g.load(t, "mse|100|-1|a:1", "mme_ar|o:1|m1 m2")
 		g.setQuorum(false)
@@ -356,8 +356,16 @@ func TestMEIDDeletedBeforeRegistrationIsRemovedFromApp(t *testing.T) {
 		a.SetAnswer(rmrapp.Silent)
 		wait(t, a, "has both", func(a *rmrapp.App) bool { return len(a.MEIDs()) == 2 })
 		g.load(t, "updatert|start", "mme_del|m1")
+		var many []string // more than the state keeps
+		for i := range 10_000 {
+			many = append(many, fmt.Sprint("x", i))
+		}
+		for part := range slices.Chunk(many, 100) {
+			g.load(t, "updatert|start", "mme_ar|o:1|"+strings.Join(part, " "))
+			g.load(t, "updatert|start", "mme_del|"+strings.Join(part, " "))
+		}
 		g.Skip(20_000)
-		g.must(t, fsm.AckApps{}) // drops the tombstone: it is old, and no registered app needs it
+		g.must(t, fsm.AckApps{}) // drops the tombstones: they are old, and no registered app needs them
 		if g.View().Routes.Gone.Len() != 0 {
 			t.Fatal("the tombstone was not dropped")
 		}

@@ -124,7 +124,7 @@ type pending struct {
 func (p pending) op(v *fsm.View, node string) fsm.Op {
 	own := fsm.RegisterApp{Name: p.Name, Control: p.Control, Node: node, Time: p.Time}
 	earlier, known := v.App(p.Name)
-	if !known || p.yielded || !mayRunBeside(earlier, p.Control) || v.Version < fsm.Version4 || len(v.Apps) >= fsm.MaxApps {
+	if !known || p.yielded || !mayRunBeside(earlier, p.Control) || len(v.Apps) >= fsm.MaxApps {
 		return own
 	}
 
@@ -235,7 +235,7 @@ func (m *Manager) commitPending(ctx context.Context, p pending) error {
 		return err
 	}
 	if a, known := v.App(p.Name); known && !a.Dialed && a.Serial > p.Since {
-		if slices.Equal(a.Control, p.Control) || v.Version < fsm.Version4 {
+		if slices.Equal(a.Control, p.Control) {
 			return nil
 		}
 		p.Name, p.Control = asReplica(p.Name, p.Control, a.Control)

@@ -46,7 +46,7 @@ func TestSlowAppCanAcknowledgeAfterItsSessionHasEnded(t *testing.T) {
 		"moved, and then shut down":                  {0, movedAndShutDown},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			g := newFakeCluster(t, fsm.ProgramVersion, 2)
+			g := newFakeCluster(t, 2)
 			g.load(t, "mse|100|-1|a:1")
 			m := serve(t, g, func(c *Config) { c.DeltaTimeout, c.Lease = 0, time.Hour })
 			a := start(t, m.address, func(c *rmrapp.Config) { c.Forgiving = false })
@@ -77,7 +77,7 @@ func TestSlowAppCanAcknowledgeAfterItsSessionHasEnded(t *testing.T) {
 func TestSessionEndsAtOnceWithoutAnAcknowledgementToWaitFor(t *testing.T) {
 	for name, answer := range map[string]rmrapp.Answer{"moved": rmrapp.Honest, "shut down": rmrapp.Honest, "mute": rmrapp.Silent} {
 		memnet.Run(t, name, func(t *testing.T) {
-			g := newFakeCluster(t, fsm.ProgramVersion, 2)
+			g := newFakeCluster(t, 2)
 			g.load(t, "mse|100|-1|a:1")
 			m := serve(t, g, func(c *Config) { c.Lease = time.Hour })
 			a := start(t, m.address)

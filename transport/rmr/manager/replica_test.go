@@ -26,12 +26,11 @@ func TestRegistrationKeepsAnEarlierProcessAtAnotherIPAddress(t *testing.T) {
 		"it has yielded":       {change: func(_ *fsm.View, p *pending) { p.yielded = true }},
 		"it is a replica":      {change: func(v *fsm.View, _ *pending) { v.Apps = append(v.Apps, fsm.App{Name: replica.Name}) }},
 		"a listener is there":  {change: func(v *fsm.View, _ *pending) { v.Listeners = replica.Control }},
-		"an old cluster":       {change: func(v *fsm.View, _ *pending) { v.Version = fsm.Version3 }},
 		"no room": {change: func(v *fsm.View, _ *pending) {
 			v.Apps = append(make([]fsm.App, fsm.MaxApps-1), earlier)
 		}},
 	} {
-		v := &fsm.View{Version: fsm.Version4, Apps: []fsm.App{earlier}}
+		v := &fsm.View{Apps: []fsm.App{earlier}}
 		p := pending{Name: "kpi:4560", Control: []string{"10.0.0.2:4561", "kpi:4561"}, Time: 7}
 		test.change(v, &p)
 

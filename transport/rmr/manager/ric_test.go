@@ -137,16 +137,14 @@ func TestSubscriptionsInARowReachE2TThatAcknowledgesNoDelta(t *testing.T) {
 	})
 }
 
-func TestOtherNodesAreAwaitedOnlyFromVersion6(t *testing.T) {
-	for version, want := range map[uint32]int{fsm.Version5: 1, fsm.Version6: 2} {
-		g := &callCounter{fakeNode: newFakeCluster(t, version, 2)}
-		g.must(t, fsm.RegisterApp{Name: "a:1", Node: "n1"}, fsm.RegisterApp{Name: "b:1", Node: "n2"})
-		m := New(Config{Group: g})
-		m.await(t.Context(), g.View(), awaitRequest{Apps: []string{"a:1", "b:1", "unknown:1"}})
-		m.stop()
-		if got := int(g.calls.Load()); got != want {
-			t.Errorf("version %d: %d nodes were called, want %d", version, got, want)
-		}
+func TestEveryNodeThatServesAnAppIsAwaited(t *testing.T) {
+	g := &callCounter{fakeNode: newFakeCluster(t, 2)}
+	g.must(t, fsm.RegisterApp{Name: "a:1", Node: "n1"}, fsm.RegisterApp{Name: "b:1", Node: "n2"})
+	m := New(Config{Group: g})
+	m.await(t.Context(), g.View(), awaitRequest{Apps: []string{"a:1", "b:1", "unknown:1"}})
+	m.stop()
+	if got := int(g.calls.Load()); got != 2 {
+		t.Errorf("%d nodes were called, want 2", got)
 	}
 }
 

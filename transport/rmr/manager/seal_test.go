@@ -31,7 +31,7 @@ func tablesHeld(t *testing.T, texts [][]byte) (all []string) {
 }
 
 func TestNoInterleavingOfSealedTablesInstallsAMix(t *testing.T) {
-	g := newFakeCluster(t, fsm.ProgramVersion, 2)
+	g := newFakeCluster(t, 2)
 	load := func(routes, owner string) *snapshot {
 		g.load(t, append(routesTo(routes, 2), "mme_ar|"+owner+":1|m1", "mme_ar|"+owner+":2|m2")...)
 		return newSnapshot(nil, g.View(), "n1")

@@ -35,7 +35,6 @@ func (s *session) searchIfDue(in *inputs) {
 	s.search.refused = false
 	switch {
 	case refused, s.search.inFlight, absent < searchAfter, in.now.Before(s.search.at):
-	case in.view.Version < fsm.Version7:
 	case in.book.homes.of(in.app) == s.node: // the other node would hand the app back
 	default:
 		s.search = searchState{inFlight: true, at: in.now.Add(min(absent, maxSearchDelay))}
@@ -65,7 +64,6 @@ func (d *driver) search(a fsm.App) {
 // nodeThatReaches returns another serving node that can connect to the app, or "".
 func (m *Manager) nodeThatReaches(a fsm.App) string {
 	others := slices.DeleteFunc(sharedNodes(m.cfg.Group.View(), Listener), func(node string) bool { return node == m.node })
-	// A node of v0.6.0 tries the addresses in turn.
 	ctx, cancel := context.WithTimeout(m.ctx, time.Duration(len(a.Control)+1)*m.cfg.DialTimeout)
 	defer cancel()
 	node, found := reach.First(ctx, others, func(ctx context.Context, node string) bool {

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 )
 
@@ -79,9 +78,6 @@ func TestSessionSearchesOnlyWhenDue(t *testing.T) {
 	h.in.book.homes = homes{"x": "n1"}
 	expect("on the app's host", maxSearchDelay, noRoute, "")
 	h.in.book.homes = nil
-	h.in.view.Version = fsm.Version6
-	expect("in an older cluster", 0, noRoute, "")
-	h.in.view.Version = fsm.Version7
 	expect("after the longest delay", 0, os.ErrDeadlineExceeded, "searchNode")
 }
 

@@ -268,8 +268,7 @@ func (s *session) release() {
 // addresses of the new process. If the connection leads to an older process that is still alive, the older process
 // keeps the connection and is served as a replica.
 func (s *session) yieldOrRelease(in *inputs, successor []string) (yielded bool) {
-	if s.conn == nil || in.connClosed || s.listenOnly || in.view.Version < fsm.Version4 ||
-		slices.Equal(s.control, successor) || s.mayReach(successor) {
+	if s.conn == nil || in.connClosed || s.listenOnly || slices.Equal(s.control, successor) || s.mayReach(successor) {
 		s.release()
 		return false
 	}

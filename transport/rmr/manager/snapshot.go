@@ -100,7 +100,7 @@ func (m *Manager) follow(ctx context.Context) {
 // sameNodes reports whether old and v agree on everything but the apps that decides which node serves each app, and
 // which nodes need a lease.
 func sameNodes(old, v *fsm.View) bool {
-	return old.Version == v.Version && sameSlice(old.Servers, v.Servers) &&
+	return sameSlice(old.Servers, v.Servers) &&
 		sameSlice(old.Members, v.Members) && sameSlice(old.Distribution.Out, v.Distribution.Out)
 }
 

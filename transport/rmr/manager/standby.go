@@ -50,7 +50,7 @@ func (m *Manager) inStandby() bool {
 	return v.Distribution.Standby || entering && isUnused(v)
 }
 
-// enterStandby commits what Config.Standby requests, once there is a quorum and the cluster version allows it.
+// enterStandby commits what Config.Standby requests, once there is a quorum.
 func (m *Manager) enterStandby(ctx context.Context) {
 	for m.standby.entering.Load() && ctx.Err() == nil {
 		v, err := m.cfg.Group.Read(ctx)
@@ -59,7 +59,7 @@ func (m *Manager) enterStandby(ctx context.Context) {
 			m.wakeAll()
 			return
 		}
-		if err == nil && v.Version >= fsm.Version6 {
+		if err == nil {
 			if _, err := m.propose(ctx, gatherTimeout, fsm.SetStandby{On: true}, origin); err != nil {
 				m.log.Debug("could not switch to standby", "error", err)
 			}
@@ -71,7 +71,7 @@ func (m *Manager) enterStandby(ctx context.Context) {
 // missedStandby reports whether a voter knows of a switch to standby that the local replica lacks. It needs no quorum. A
 // node that reaches no voter goes by what it knows, because apps must be able to start.
 func (m *Manager) missedStandby(v *fsm.View) bool {
-	if m.lease.left() > 0 || v.Version < fsm.Version6 { // a lease shows that the replica is current
+	if m.lease.left() > 0 { // a lease shows that the replica is current
 		return false
 	}
 	s := &m.standby

@@ -35,7 +35,7 @@ func (g *peerWithMode) Call(ctx context.Context, node, name string, body []byte)
 
 func TestNodeWithoutALeaderFollowsTheNewestModeOfItsPeers(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := &peerWithMode{fakeNode: newFakeCluster(t, fsm.Version6, 3)}
+		g := &peerWithMode{fakeNode: newFakeCluster(t, 3)}
 		g.load(t, "mse|100|-1|a:1")
 		g.must(t, standbyOn, standbyOff)
 		g.setQuorum(false)
@@ -83,17 +83,15 @@ func TestNodeThatGetsNoLogLearnsOfStandbyFromItsPeers(t *testing.T) {
 func TestStandbyFlagSwitchesOnlyAClusterThatIsUnused(t *testing.T) {
 	const ignored, held = "to stop sending tables", "floe routes standby off"
 	for name, c := range map[string]struct {
-		version uint32
 		before  []fsm.Op
 		warning string
 	}{
-		"unused":         {fsm.Version6, []fsm.Op{addE2T("e:1")}, held},
-		"before upgrade": {fsm.Version5, nil, held},
-		"switched off":   {fsm.Version6, []fsm.Op{standbyOn, standbyOff}, ""},
-		"serving":        {fsm.Version6, []fsm.Op{fsm.RegisterApp{Name: "a:1", Node: "n1"}}, ignored},
+		"unused":       {[]fsm.Op{addE2T("e:1")}, held},
+		"switched off": {[]fsm.Op{standbyOn, standbyOff}, ""},
+		"serving":      {[]fsm.Op{fsm.RegisterApp{Name: "a:1", Node: "n1"}}, ignored},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			g := newFakeCluster(t, c.version, 1)
+			g := newFakeCluster(t, 1)
 			g.load(t, "mse|100|-1|a:1")
 			g.must(t, c.before...)
 			g.setQuorum(false)
@@ -108,7 +106,6 @@ func TestStandbyFlagSwitchesOnlyAClusterThatIsUnused(t *testing.T) {
 			g.must(t, fsm.ChangeListeners{Add: []string{passive.ControlAddress()}})
 			time.Sleep(30 * time.Second)
 			wantWarning(t, m, c.warning)
-			g.must(t, fsm.RaiseVersion{Version: fsm.Version6})
 			time.Sleep(time.Second)
 			if got := []bool{g.View().Distribution.Standby, !a.Ready(), !passive.Ready()}; slices.Contains(got, c.warning != held) {
 				t.Errorf("standby, and the apps without a table: %v", got)
@@ -125,16 +122,15 @@ func TestClusterWithAnAcknowledgingPassiveAppIsInUse(t *testing.T) {
 	}
 }
 
-func TestVotersAreAskedForTheModeOnlyWithoutALeaseFromVersion6(t *testing.T) {
+func TestVotersAreAskedForTheModeOnlyWithoutALease(t *testing.T) {
 	for _, c := range []struct {
-		version uint32
-		lease   time.Duration
-		calls   int32
-	}{{fsm.Version6, 0, 1}, {fsm.Version6, time.Hour, 0}, {fsm.Version5, 0, 0}} {
+		lease time.Duration
+		calls int32
+	}{{0, 1}, {time.Hour, 0}} {
 		g := &callCounter{fakeNode: newFakeNode(t)}
 		m := New(Config{Group: g})
 		m.lease.extend(time.Now().Add(c.lease), 0)
-		m.missedStandby(&fsm.View{Version: c.version, Servers: []fsm.Server{{ID: "n2", Voter: true}, {ID: "n3"}}})
+		m.missedStandby(&fsm.View{Servers: []fsm.Server{{ID: "n2", Voter: true}, {ID: "n3"}}})
 		if m.stop(); g.calls.Load() != c.calls {
 			t.Errorf("%+v: %d calls", c, g.calls.Load())
 		}

@@ -31,7 +31,7 @@ func TestRouteToATopicIsAProblemOnlyIfAnAppsTableLacksIt(t *testing.T) {
 		"for a passive app":        {senders: ",10.0.0.6:1", ops: []fsm.Op{passive}, want: true},
 		"for another sender":       {senders: ",10.0.0.5:7", ops: []fsm.Op{app, passive}},
 	} {
-		g := newFakeCluster(t, fsm.ProgramVersion, 2)
+		g := newFakeCluster(t, 2)
 		g.load(t, "mse|100"+c.senders+"|-1|a:1;topic:A", "mse|101|-1|a:1")
 		g.must(t, c.ops...)
 

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 )
 
@@ -34,7 +33,7 @@ func TestTurnstileLetsOtherGoroutinesOvertakeACrowd(t *testing.T) {
 
 func TestSessionsPassTheTurnstile(t *testing.T) {
 	memnet.Run(t, "route change", func(t *testing.T) {
-		g := newFakeCluster(t, fsm.ProgramVersion, 1)
+		g := newFakeCluster(t, 1)
 		g.load(t, "mse|100|-1|a:1")
 		m := serve(t, g)
 		a := start(t, m.address)

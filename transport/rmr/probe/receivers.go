@@ -47,9 +47,6 @@ func (p *Prober) currentReceivers() receivers {
 		}
 		p.receivers.Store(r)
 	}
-	if v.Version < fsm.Version8 { // reports do not list silent receivers yet
-		return receivers{all: r.all}
-	}
 	return *r
 }
 

@@ -31,14 +31,13 @@ type testRIC struct {
 const (
 	allCopies    = "[a:1 b:1] [a:1] [a:1 b:1] [a:1 b:1]"
 	withoutACopy = "[b:1] [a:1 b:1] [a:1 b:1]"
-	onlyAsLast   = "[b:1] [a:1] [a:1 b:1] [a:1 b:1]"
 )
 
 const indication = 12050
 
-func newTestRIC(t *testing.T, version uint32, looking ...string) *testRIC {
+func newTestRIC(t *testing.T, looking ...string) *testRIC {
 	g := &testRIC{testCluster: &testCluster{fakecluster.New(fsm.New(fsm.Config{})), map[string]*Prober{}}}
-	g.propose(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version})
+	g.propose(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	g.load(t, "mse|12050|4|a:1;b:1\n")
 	g.propose(t, fsm.ChangeFacts{Changes: []derive.Change{
 		{Kind: derive.SetSubscription, SubID: 1, Endpoints: []string{"a:1", "b:1"}},
@@ -95,25 +94,22 @@ var allNodes = []string{"n1", "n2", "n3"}
 
 func TestReceiverLosesCopiesOnlyWhileTwoProbingNodesFindItSilent(t *testing.T) {
 	for name, c := range map[string]struct {
-		version          uint32
 		looking, failing []string
 		err              error
 		want             string
 	}{
-		"timeout":                {fsm.Version9, allNodes, allNodes, context.DeadlineExceeded, withoutACopy},
-		"no route from two":      {fsm.Version9, allNodes, allNodes[:2], syscall.EHOSTUNREACH, withoutACopy},
-		"leader does not probe":  {fsm.Version9, allNodes[1:], allNodes, syscall.ENETUNREACH, withoutACopy},
-		"no route from one":      {fsm.Version9, allNodes, allNodes[:1], syscall.EHOSTUNREACH, allCopies},
-		"only a follower probes": {fsm.Version9, allNodes[2:], allNodes, syscall.EHOSTUNREACH, allCopies},
-		"no node probes":         {fsm.Version9, nil, allNodes, syscall.EHOSTUNREACH, allCopies},
-		"refused":                {fsm.Version9, allNodes, allNodes, syscall.ECONNREFUSED, allCopies},
-		"name server is silent":  {fsm.Version9, allNodes, allNodes, &net.DNSError{IsTimeout: true}, allCopies},
-		"no file descriptors":    {fsm.Version9, allNodes, allNodes, syscall.EMFILE, allCopies},
-		"version 8":              {fsm.Version8, allNodes, allNodes, syscall.EHOSTUNREACH, onlyAsLast},
-		"older cluster":          {fsm.Version7, allNodes, allNodes, syscall.EHOSTUNREACH, allCopies},
+		"timeout":                {allNodes, allNodes, context.DeadlineExceeded, withoutACopy},
+		"no route from two":      {allNodes, allNodes[:2], syscall.EHOSTUNREACH, withoutACopy},
+		"leader does not probe":  {allNodes[1:], allNodes, syscall.ENETUNREACH, withoutACopy},
+		"no route from one":      {allNodes, allNodes[:1], syscall.EHOSTUNREACH, allCopies},
+		"only a follower probes": {allNodes[2:], allNodes, syscall.EHOSTUNREACH, allCopies},
+		"no node probes":         {nil, allNodes, syscall.EHOSTUNREACH, allCopies},
+		"refused":                {allNodes, allNodes, syscall.ECONNREFUSED, allCopies},
+		"name server is silent":  {allNodes, allNodes, &net.DNSError{IsTimeout: true}, allCopies},
+		"no file descriptors":    {allNodes, allNodes, syscall.EMFILE, allCopies},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			g := newTestRIC(t, c.version, c.looking...)
+			g := newTestRIC(t, c.looking...)
 			g.start(t)
 			g.expectRoutes(t, 2*reportTTL, allCopies)
 			g.fail(c.err, c.failing...)
@@ -127,7 +123,7 @@ func TestReceiverLosesCopiesOnlyWhileTwoProbingNodesFindItSilent(t *testing.T) {
 
 func TestOnlyXAppIsWithdrawnToo(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newTestRIC(t, fsm.Version9, allNodes...)
+		g := newTestRIC(t, allNodes...)
 		g.propose(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Unsubscribe, SubID: 1, Endpoint: "b:1"}}})
 		g.fail(syscall.EHOSTUNREACH, allNodes...)
 		g.start(t)
@@ -139,7 +135,7 @@ func TestOnlyXAppIsWithdrawnToo(t *testing.T) {
 
 func TestCopiesReturnWhenTheHostRefusesAndInStandby(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newTestRIC(t, fsm.Version9, allNodes...)
+		g := newTestRIC(t, allNodes...)
 		g.fail(syscall.EHOSTUNREACH, allNodes...)
 		g.start(t)
 		g.expectRoutes(t, 2*reportTTL, withoutACopy)
@@ -155,16 +151,14 @@ func TestCopiesReturnWhenTheHostRefusesAndInStandby(t *testing.T) {
 
 func TestNewLeaderRestoresCopiesUnlessNodesStillProbe(t *testing.T) {
 	for name, c := range map[string]struct {
-		version       uint32
 		looking       []string
 		atFirst, want string
 	}{
-		"still probing":     {fsm.Version9, allNodes, withoutACopy, withoutACopy},
-		"no longer probing": {fsm.Version9, nil, withoutACopy, allCopies},
-		"older cluster":     {fsm.Version7, nil, allCopies, allCopies},
+		"still probing":     {allNodes, withoutACopy, withoutACopy},
+		"no longer probing": {nil, withoutACopy, allCopies},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			g := newTestRIC(t, c.version, c.looking...)
+			g := newTestRIC(t, c.looking...)
 			g.propose(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetUnreachable, Endpoints: []string{"a:1"}}}})
 			g.fail(syscall.EHOSTUNREACH, allNodes...)
 			g.start(t)
@@ -180,7 +174,7 @@ func TestProblemNamesAnUnreachableSubscriberWithCauseAndRemedies(t *testing.T) {
 		"floe routes forget HOST:PORT, or repair the network between it and floe"
 	for _, looking := range [][]string{nil, allNodes} {
 		memnet.Run(t, fmt.Sprint(looking), func(t *testing.T) {
-			g := newTestRIC(t, fsm.Version9, looking...)
+			g := newTestRIC(t, looking...)
 			g.start(t)
 			g.expectProblem(t, "")
 			for cause, err := range map[string]error{
@@ -204,7 +198,7 @@ func TestProblemNamesAnUnreachableSubscriberWithCauseAndRemedies(t *testing.T) {
 
 func TestConnectedReceiverWithAHiddenDataPortIsNoProblem(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newTestRIC(t, fsm.Version9)
+		g := newTestRIC(t)
 		g.probers["n1"].Connected = func(context.Context) map[string]bool { return map[string]bool{"a:1": true} }
 		g.fail(context.DeadlineExceeded, allNodes...)
 		g.start(t)
@@ -215,7 +209,7 @@ func TestConnectedReceiverWithAHiddenDataPortIsNoProblem(t *testing.T) {
 func TestPausedReceiverKeepsItsCopies(t *testing.T) {
 	for name, routes := range map[string]string{"receiver": "", "also a member": "mse|1000|-1|a:1,b:1,c:1\n"} {
 		memnet.Run(t, name, func(t *testing.T) {
-			g := newTestRIC(t, fsm.Version9, allNodes...)
+			g := newTestRIC(t, allNodes...)
 			g.load(t, "mse|12050|4|a:1;b:1\n"+routes)
 			g.start(t)
 			g.expectRoutes(t, 2*reportTTL, allCopies)
@@ -232,7 +226,7 @@ func TestPausedReceiverKeepsItsCopies(t *testing.T) {
 
 func TestConnectionToAReceiverIsKeptUntilStandby(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newTestRIC(t, fsm.Version9, allNodes...)
+		g := newTestRIC(t, allNodes...)
 		g.start(t)
 		time.Sleep(time.Second)
 		first, _ := g.accepted.Load("n1 a:1")
@@ -256,7 +250,7 @@ type cutRIC struct {
 }
 
 func startCutRIC(t *testing.T) *cutRIC {
-	g := &cutRIC{testRIC: newTestRIC(t, fsm.Version9, allNodes...)}
+	g := &cutRIC{testRIC: newTestRIC(t, allNodes...)}
 	g.propose(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e:1"}, {Kind: derive.PutE2T, E2T: "f:1"}}})
 	for _, p := range g.probers {
 		dial := p.observer.Dial

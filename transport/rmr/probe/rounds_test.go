@@ -53,7 +53,7 @@ func TestProblemFollowsNewReceiversAndOnlyTheLeaderProbesForIt(t *testing.T) {
 
 func TestOnlyTheLeaderNamesReceiversEvenInAnOlderCluster(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newTestRIC(t, fsm.Version7, allNodes...)
+		g := newTestRIC(t, allNodes...)
 		g.fail(syscall.ECONNREFUSED, allNodes...)
 		g.start(t)
 		time.Sleep(time.Second)

@@ -15,7 +15,7 @@ type report struct {
 	// members.
 	Settled bool `json:"settled"`
 	Known   int  `json:"known"`
-	// Silent lists the receivers of derived routes that would block a sender. It is empty below cluster version 8.
+	// Silent lists the receivers of derived routes that would block a sender.
 	Silent []string `json:"silent,omitempty"`
 }
 

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"floe/cluster/wake"
-	"floe/fsm"
 	"floe/transport/rmr/internal/reach"
 	"floe/transport/rmr/proto"
 )
@@ -45,7 +44,7 @@ type detour struct {
 // findDetour returns a detour through the first voter that reaches the endpoint, or nil. dialErr is this node's failure.
 func (e *endpoint) findDetour(dialErr error) *detour {
 	r, v := e.relay, e.relay.cfg.Group.View()
-	if r.peers == nil || v.Version < fsm.Version7 || !allowsDetour(dialErr) {
+	if r.peers == nil || !allowsDetour(dialErr) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.ConnectTimeout/3)

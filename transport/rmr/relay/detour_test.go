@@ -12,7 +12,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -72,9 +71,8 @@ func (v *voter) wantProblem(want string) {
 }
 
 // startVoters starts three relays that route type 1 to a receiver. Only the last can reach it.
-func startVoters(t *testing.T, version uint32, receiver string) (voters []*voter) {
+func startVoters(t *testing.T, receiver string) (voters []*voter) {
 	g, handlers := newGroup(t), new(sync.Map)
-	g.apply(fsm.RaiseVersion{Version: version})
 	servers := []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}
 	g.StoreConfiguration(g.View().Index+1, raft.Configuration{Servers: servers})
 	g.load("mse|1|-1|" + receiver)
@@ -99,7 +97,7 @@ const remoteReceiver = "192.0.2.1:4560"
 
 func TestMessagesTakeADetourWhileTheirNodeCannotConnect(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		receiver, n := rawAppAt(t, remoteReceiver), startVoters(t, fsm.Version7, remoteReceiver)
+		receiver, n := rawAppAt(t, remoteReceiver), startVoters(t, remoteReceiver)
 		arrive := func(payloads ...string) {
 			t.Helper()
 			n[0].send(payloads...)
@@ -132,7 +130,7 @@ func TestMessagesTakeADetourWhileTheirNodeCannotConnect(t *testing.T) {
 
 func TestDetourIsKeptWhileItIsNeeded(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		receiver, n := rawAppAt(t, remoteReceiver), startVoters(t, fsm.Version7, remoteReceiver)
+		receiver, n := rawAppAt(t, remoteReceiver), startVoters(t, remoteReceiver)
 		n[0].send("a")
 		receiver.next(t)
 		n[0].calls.Store(0)
@@ -146,7 +144,7 @@ func TestDetourIsKeptWhileItIsNeeded(t *testing.T) {
 
 func TestDetoursFormNoLoopWhenTheReceiverDies(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		receiver, n := rawAppAt(t, remoteReceiver), startVoters(t, fsm.Version7, remoteReceiver)
+		receiver, n := rawAppAt(t, remoteReceiver), startVoters(t, remoteReceiver)
 		n[0].send("a")
 		receiver.next(t)
 		receiver.stop()
@@ -157,13 +155,12 @@ func TestDetoursFormNoLoopWhenTheReceiverDies(t *testing.T) {
 	})
 }
 
-func TestNoDetourInAnOlderClusterOrToALoopbackAddress(t *testing.T) {
-	for address, version := range map[string]uint32{remoteReceiver: fsm.Version6, "127.0.0.1:4560": fsm.Version7} {
-		memnet.Test(t, func(t *testing.T) {
-			rawAppAt(t, address)
-			n := startVoters(t, version, address)
-			n[0].send("a")
-			n[0].wantProblem("dropped recently")
-		})
-	}
+func TestNoDetourToALoopbackAddress(t *testing.T) {
+	const address = "127.0.0.1:4560"
+	memnet.Test(t, func(t *testing.T) {
+		rawAppAt(t, address)
+		n := startVoters(t, address)
+		n[0].send("a")
+		n[0].wantProblem("dropped recently")
+	})
 }

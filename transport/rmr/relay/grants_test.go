@@ -16,7 +16,6 @@ func TestGrantChangesApplyToOpenConnections(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var reported atomic.Uint64
 		n := start(t, relay.Config{Denied: func(string, error) { reported.Add(1) }})
-		n.group.apply(fsm.RaiseVersion{Version: fsm.Version6})
 		n.load(t, "mse | 1 | -1 | topic:news")
 		const who = "127.0.0.2/32"
 		grant := func(topic string) fsm.Op {

@@ -110,7 +110,7 @@ func TestRoutingAllocatesNothing(t *testing.T) {
 	g := fakecluster.New(fsm.New(fsm.Config{}))
 	update := routing.Parse("newrt | start\nmse | 1 | -1 | a:1,b:1;c:1,d:1\nmse | 2 | 5 | %meid\nmme_ar | e:1 | gnb_001_001_00019b\nnewrt | end\n", routing.Options{})
 	for _, op := range []fsm.Op{
-		fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: 3},
+		fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: fsm.ProgramVersion},
 		fsm.RegisterApp{Name: "a:1", Control: []string{"10.0.0.1:4561"}},
 		fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(update.Update)},
 	} {

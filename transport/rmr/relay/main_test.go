@@ -38,7 +38,7 @@ type group struct {
 
 func newGroup(t testing.TB) *group {
 	g := &group{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t}
-	g.apply(fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: 3})
+	g.apply(fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	return g
 }
 

@@ -14,7 +14,6 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/client"
-	"floe/transport/ice/proto"
 	"floe/transport/native"
 	"floe/transport/wire"
 )
@@ -57,12 +56,11 @@ func (n *Node) makeDelivery() error {
 		Node: n.cluster.ID(), Group: n.cluster, Opener: openers{n.sender, n}, Confirm: askVoters(n.cluster), Messages: n.bridge.sendAsMessage,
 		Log:      n.log.Named("delivery"),
 		Presence: n.presence, Ping: n.sender.Ping,
-		Workers:   func(topic, group string) int { return n.native.Workers(topic, group) },
-		Record:    func(topic string, at time.Time, e proto.Event) []byte { return RecordingLine(&topic, at, e) },
-		RecordFor: FailedLine,
-		Budget:    n.budget,
-		Queue:     queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
-		Interval:  o.DiscardInterval, ResumeGrace: o.SendTimeout,
+		Workers:  func(topic, group string) int { return n.native.Workers(topic, group) },
+		Record:   FailedLine,
+		Budget:   n.budget,
+		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
+		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout,
 		StrictCost: o.IceService.Version.StrictCost,
 		DurableElsewhere: func(ctx context.Context, serials []uint64) ([]uint64, bool) {
 			return handover.DurableElsewhere(ctx, n.cluster, serials)

@@ -12,9 +12,9 @@ import (
 	"floe/transport/native"
 )
 
-// RecordingLine returns a stored event as a line for floe pub --replay. topic is nil if it is unknown.
-func RecordingLine(topic *string, at time.Time, e proto.Event) []byte {
-	return recordingLine(addressee{Topic: topic}, at, e)
+// RecordingLine returns a stored event as a line for floe pub --replay. The line names no topic.
+func RecordingLine(at time.Time, e proto.Event) []byte {
+	return recordingLine(addressee{}, at, e)
 }
 
 // FailedLine returns a line that floe pub --replay delivers to one recipient.

@@ -31,7 +31,7 @@ func TestRecordingLineHasTheFormOfALiveEvent(t *testing.T) {
 			api.Received{Context: map[string]string{"tenant": "\ufffd"}, RawContext: proto.NewContext(binaryValue)}},
 	} {
 		var got api.Received
-		line := RecordingLine(nil, time.Now(), proto.Event{Context: proto.NewContext(test.context), Encaps: test.encaps})
+		line := RecordingLine(time.Now(), proto.Event{Context: proto.NewContext(test.context), Encaps: test.encaps})
 		if err := json.Unmarshal(line, &got); err != nil {
 			t.Fatal(err)
 		}

@@ -9,14 +9,14 @@ const (
 	Origin = "floe.origin"
 	// Sequence numbers the requests of an origin.
 	Sequence = "floe.seq"
-	// Cluster is the id of the cluster that the request is meant for. v0.4.0 neither sends nor checks it.
+	// Cluster is the id of the cluster that the request is meant for.
 	Cluster = "floe.cluster"
 	// After is the number of the unanswered request before this one. The receiver refuses the request unless it has
 	// accepted that predecessor.
 	After = "floe.after"
 )
 
-// StatusNotNow refuses a request that the sender should repeat. Older senders treat it like any other refusal.
+// StatusNotNow refuses a request that the sender should repeat.
 const StatusNotNow = proto.StatusUnknownUserException
 
 // Gap is the text of StatusNotNow if the receiver lacks the request that After names. Senders compare it.

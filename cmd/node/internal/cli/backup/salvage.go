@@ -118,7 +118,7 @@ func runSalvage(ctx context.Context, s *command.Session, c *command.Call) error 
 				return err
 			}
 		}
-		return errors.Join(current.add(at, server.RecordingLine(nil, at, e)), ctx.Err())
+		return errors.Join(current.add(at, server.RecordingLine(at, e)), ctx.Err())
 	})
 	if err := errors.Join(err, current.finish(s)); err != nil {
 		return err
