@@ -126,7 +126,7 @@ func forgetting(f *derive.Facts, endpoint string) (changes []derive.Change, ids 
 	withheld := slices.ContainsFunc(f.Exceptions(), func(e derive.Exception) bool {
 		return e.Item.Endpoint == endpoint && e.State == derive.Withheld
 	})
-	if f.KeepsExceptions() && (withheld || len(ids) > 0) {
+	if withheld || len(ids) > 0 {
 		changes = []derive.Change{{Kind: derive.Forget, Endpoint: endpoint}}
 	}
 	return changes, nonNil(ids)

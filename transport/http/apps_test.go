@@ -87,7 +87,6 @@ func TestTraceSaysIfNoNodeTakesCopiesForTopics(t *testing.T) {
 // If a sender is given without its port, both the route lookup and the application check suggest the full name.
 func TestSenderWithoutPortGetsSuggestion(t *testing.T) {
 	w := newFixture(t)
-	w.upgrade()
 	w.Do(t, "POST", "/v1/routes", "newrt|start\nmse|7,10.0.3.1:4560|-1|a:1\nnewrt|end|1\n")
 	w.group.Must(fsm.RegisterApp{Name: "10.0.3.1:4560", Control: []string{"10.0.3.1:4561"}, Node: "n1"})
 	const entry, app = `not this sender: a sender is named HOST:PORT; did you mean 10.0.3.1:4560?"`, `no application named 10.0.3.1 has requested a table; floe routes apps lists those that have; did you mean \"10.0.3.1:4560\"?"`
@@ -125,7 +124,6 @@ func (a connectedApp) Apps(context.Context) []api.App {
 
 func TestForgetRemovesOnlyTheNamedItemOfTheInventory(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.Apps = connectedApp("e:1") })
-	w.upgrade()
 	w.group.Must(fsm.ChangeFacts{Changes: []derive.Change{
 		{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"g", "h"}},
 		{Kind: derive.Subscribe, SubID: 1, Endpoint: "a:1"}, {Kind: derive.Subscribe, SubID: 2, Endpoint: "a:1"},
@@ -150,7 +148,6 @@ func TestForgetRemovesOnlyTheNamedItemOfTheInventory(t *testing.T) {
 
 func TestTraceNamesAWithdrawnXAppOnlyForItsOwnRoutes(t *testing.T) {
 	w := newFixture(t)
-	w.upgrade()
 	w.group.Must(fsm.ChangeFacts{Changes: []derive.Change{
 		{Kind: derive.Subscribe, SubID: 1, Endpoint: "a:1"},
 		{Kind: derive.Subscribe, SubID: 2, Endpoint: "b:1"},

@@ -191,13 +191,8 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 	header, v, commit, added := req.header, req.state, req.commit, req.added
 	original := s.runningOriginal(ctx, req)
 	before := s.replica.View()
-	if original != "" && before.Version >= fsm.Version7 {
+	if original != "" {
 		commit.Copy = true
-	}
-	if original != "" && before.Version == fsm.Version6 {
-		if _, err := s.replica.Propose(ctx, fsm.SetStandby{On: true}, source(r)); err != nil {
-			return api.Restored{}, stagingError(err)
-		}
 	}
 	result, err := s.restoreParts(ctx, req.content, commit, source(r))
 	if err != nil {

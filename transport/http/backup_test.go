@@ -24,8 +24,6 @@ import (
 	"floe/transport/http/backup"
 )
 
-func (w *fixture) upgrade() { w.group.Must(fsm.RaiseVersion{Version: fsm.ProgramVersion}) }
-
 // fill adds every type of item to the cluster, and enough MEIDs that a restore needs several parts.
 func (w *fixture) fill() {
 	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B", Cost: -3},
@@ -50,8 +48,6 @@ func (w *fixture) backup(t *testing.T, query string) (int, string, http.Header) 
 func TestBackupRestoreRoundTrip(t *testing.T) {
 	needs.Time(t)
 	from, to := newFixture(t), newFixture(t)
-	from.upgrade()
-	to.upgrade()
 	from.fill()
 	code, file, headers := from.backup(t, "")
 	if code != 200 || len(file) < 300<<10 || headers.Get("Content-Length") != strconv.Itoa(len(file)) {
@@ -89,7 +85,6 @@ func TestBackupRestoreRoundTrip(t *testing.T) {
 // The state may change while a backup is sent. Its size and its bytes must still come from the same view.
 func TestBackupIsConsistentDuringChanges(t *testing.T) {
 	w := newFixture(t, changeOnEveryView)
-	w.upgrade()
 	for range 3 {
 		code, file, headers := w.backup(t, "?stale=1")
 		h, _, err := backup.Content([]byte(file))
@@ -109,7 +104,6 @@ func TestBackupFailsOnNodeWithoutCluster(t *testing.T) {
 
 func TestBackupStopsWhenClientDisconnects(t *testing.T) {
 	w := newFixture(t)
-	w.upgrade()
 	w.fill()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -122,7 +116,6 @@ func TestBackupStopsWhenClientDisconnects(t *testing.T) {
 
 func TestRestoreRejectsInvalidBackups(t *testing.T) {
 	from := newFixture(t)
-	from.upgrade()
 	from.group.Must(fsm.CreateTopic{Name: "A"})
 	_, good, _ := from.backup(t, "")
 	var wrong bytes.Buffer
@@ -136,25 +129,16 @@ func TestRestoreRejectsInvalidBackups(t *testing.T) {
 		"does not match the digest": wrong.String(), "without content": empty.String(),
 	} {
 		w := newFixture(t)
-		w.upgrade()
 		before := w.group.View().Index
 		code, body, _ := w.Do(t, "POST", "/v1/restore", file)
 		if code != 400 || apitest.Kind(body) != api.BadRequest || w.group.View().Index != before {
 			t.Errorf("%s: %d %s", name, code, body)
 		}
 	}
-	older := apitest.EmptyGroup()
-	older.Must(fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000002", Instance: "IceStorm", Version: 2})
-	w := newFixture(t, func(c *floehttp.Config) { c.Group = older })
-	code, body, _ := w.Do(t, "POST", "/v1/restore", good)
-	if code != 409 || apitest.Kind(body) != api.Version {
-		t.Errorf("restore into an older cluster = %d %s, want 409 cluster_version", code, body)
-	}
 }
 
 func TestBackupWithoutQuorumRequiresStale(t *testing.T) {
 	w := newFixture(t)
-	w.upgrade()
 	w.fill()
 	w.group.Fail(&api.Error{Kind: api.NoQuorum, Message: "no quorum: 1 of 3 voters reachable"})
 	if code, body, _ := w.Do(t, "GET", "/v1/backup", nil); code != 503 || apitest.Kind(body) != api.NoQuorum {
@@ -169,8 +153,6 @@ func TestBackupWithoutQuorumRequiresStale(t *testing.T) {
 // If the outcome of one part is unknown, nothing is restored, and the error says so.
 func TestInterruptedRestoreChangesNothing(t *testing.T) {
 	from, to := newFixture(t), newFixture(t)
-	from.upgrade()
-	to.upgrade()
 	from.fill()
 	_, file, _ := from.backup(t, "")
 	to.group.FailAfterNext(&cluster.Unknown{Cause: errors.New("cut off")})
@@ -185,7 +167,6 @@ func TestInterruptedRestoreChangesNothing(t *testing.T) {
 
 func TestBackupHasTheNodesAddressBeforeTheStateDoes(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.PeerAddress = "n1.example:7400" })
-	w.upgrade()
 	_, file, _ := w.backup(t, "")
 	if h, _, err := backup.Content([]byte(file)); err != nil || h.Peers != "n1.example:7400" {
 		t.Errorf("peers = %q, %v; want the node's address", h.Peers, err)

@@ -60,7 +60,6 @@ func TestByteOrderMarkBeforeBodyIsIgnored(t *testing.T) {
 
 func TestMissingFieldIsRejectedAndNamed(t *testing.T) {
 	w := newFixture(t)
-	w.upgrade()
 	for _, c := range []struct{ call, body, want string }{
 		{"POST /v1/routes/relay", `{}`, `the field \"on\" is missing`},
 		{"POST /v1/routes/relay", `{"mtype":1000}`, `the field \"on\" is missing`},
@@ -123,7 +122,6 @@ func TestOversizedHeaderIsRejected(t *testing.T) {
 
 func TestJoinTokenLifetimeIsLimitedTo30Days(t *testing.T) {
 	w := newFixture(t)
-	w.upgrade()
 	for hours, want := range map[int]int{720: http.StatusOK, 721: http.StatusBadRequest} {
 		code, body, _ := w.Do(t, "POST", "/v1/tokens", map[string]any{"name": fmt.Sprint("t", hours), "join": true, "ttl_seconds": hours * 3600})
 		if code != want {

@@ -10,7 +10,7 @@ import (
 
 func TestGroupOnAnOrdinaryTopicIsAdvisedARetryForWorkers(t *testing.T) {
 	w := newFixture(t)
-	w.group.Must(fsm.RaiseVersion{Version: fsm.ProgramVersion}, fsm.CreateTopic{Name: "plain"})
+	w.group.Must(fsm.CreateTopic{Name: "plain"})
 	_, added, _ := w.Do(t, "POST", "/v1/groups", `{"topic":"plain","name":"g"}`)
 	_, applied, _ := w.Do(t, "POST", "/v1/apply/files", apitest.Files("a.floe", "create plain\ngroup add plain g\n"))
 	for _, body := range []string{added, applied} {

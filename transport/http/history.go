@@ -29,9 +29,6 @@ type historyService struct {
 func (s *historyService) list(v *fsm.View, q query) (api.History, error) {
 	limit := q.count("limit", defaultHistoryLimit)
 	all := q.flag("all")
-	if err := requireHistory(v); err != nil {
-		return api.History{}, err
-	}
 	topic, named := q.Get("topic"), q.Has("topic")
 	out := api.History{Index: v.Index, Floor: v.History.Floor(), Changes: []api.Record{}}
 	changes, _ := v.History.After(0)
@@ -47,15 +44,6 @@ func (s *historyService) list(v *fsm.View, q query) (api.History, error) {
 	}
 	slices.Reverse(out.Changes)
 	return out, nil
-}
-
-// requireHistory returns an error if the cluster version is too low to keep a history.
-func requireHistory(v *fsm.View) error {
-	if v.Version >= fsm.HistoryVersion {
-		return nil
-	}
-	return errorf(api.Version, "history needs cluster version %d, but the cluster is at %d; upgrade all nodes first",
-		fsm.HistoryVersion, v.Version)
 }
 
 // mayTouch reports whether a change affects a topic. A truncated change that is not about routes might, so it counts.
@@ -153,9 +141,6 @@ func linkChange(v *fsm.View, l *fsm.LinkChange) api.Change {
 // A caller with a grant reverts only the changes that it can see.
 func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Revert) (api.Reverted, error) {
 	all, err := s.replica.readAll(ctx)
-	if err == nil {
-		err = requireHistory(all)
-	}
 	if err != nil {
 		return api.Reverted{}, err
 	}

@@ -16,7 +16,7 @@ import (
 // what the op requested, in the same wording. Pass index 0 for an op that was rejected or whose outcome is unknown.
 func Describe(v *fsm.View, op fsm.Op, index uint64) string {
 	c, note := fsm.ChangeOf(op), ""
-	if index != 0 && index <= v.Index && v.Version >= fsm.HistoryVersion && !c.ByNode {
+	if index != 0 && index <= v.Index && !c.ByNode {
 		changes, complete := v.History.After(index - 1)
 		if len(changes) > 0 && changes[0].Index == index {
 			return changeText(newPastOwners(v), changes[0], graphChanges(v, changes[0]))

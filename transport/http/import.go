@@ -46,10 +46,8 @@ func (s *importService) iceStormOnce(ctx context.Context, r *http.Request, req *
 		return api.Imported{}, err
 	}
 	p := &importPlan{view: v, created: map[string]bool{}, result: api.Imported{Kept: []string{}, Applied: !req.Check}}
-	if v.Version >= fsm.Version5 {
-		p.owner = accessOf(r).Client.Name
-		p.byAdmin = v.Version >= fsm.Version6 && accessOf(r).Client.Admin
-	}
+	p.owner = accessOf(r).Client.Name
+	p.byAdmin = accessOf(r).Client.Admin
 	if err := p.compare(req); err != nil {
 		return api.Imported{}, err
 	}

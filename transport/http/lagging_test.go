@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"floe/cluster"
 	"floe/fsm"
 	"floe/routing/derive"
 	"floe/scripts/floetest/fakecluster"
@@ -61,9 +60,6 @@ func (l *lagging) RecordFailure(op fsm.Op, _ string, _ time.Time, _ error) {
 
 // atLeader stands for the check of a call's authority by the leader, which has the change missed.
 func (l *lagging) atLeader(ctx context.Context) error {
-	if l.View().Version < fsm.Version7 {
-		return nil
-	}
 	if l.missed != nil || l.stuck != nil {
 		if err := l.CatchUp(ctx); err != nil {
 			return err
@@ -119,14 +115,7 @@ func (anyCluster) Discover(_ context.Context, name string, addresses []string) (
 
 // laggingServer has the state of readerGroup, and the token "old" with the role cluster.
 func laggingServer(t *testing.T, missed fsm.Op) (*Server, *lagging) {
-	return laggingServerAt(t, fsm.Version7, missed)
-}
-
-func laggingServerAt(t *testing.T, version uint32, missed fsm.Op) (*Server, *lagging) {
 	l := &lagging{Cluster: readerGroup(t).(*fakecluster.Cluster), missed: missed}
-	if _, err := l.Commit(fsm.RaiseVersion{Version: version}); err != nil {
-		t.Fatal(err)
-	}
 	if _, err := l.Commit(fsm.SetToken{Token: fsm.Token{Name: "old", Role: fsm.RoleCluster, Hash: fsm.HashToken("old")}}); err != nil {
 		t.Fatal(err)
 	}
@@ -167,12 +156,6 @@ func validInput(t *testing.T, e endpoint) func(*http.Request) {
 }
 
 func TestLaggingNodeUsesTheLeaderOnlyWithCurrentTokens(t *testing.T) {
-	for _, version := range []uint32{fsm.Version6, fsm.Version7} {
-		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { checkEndpointsOnLaggingNode(t, version) })
-	}
-}
-
-func checkEndpointsOnLaggingNode(t *testing.T, version uint32) {
 	withoutLeader := []string{"status", "members", "drain", "listSettings", "changeSetting", "join", "disconnect",
 		"listClients", "countSubscribers", "traffic", "top", "listKeys", "getHandover", "checkRoutes",
 		"subscribe", "stopStream", "traceMessages"}
@@ -181,7 +164,7 @@ func checkEndpointsOnLaggingNode(t *testing.T, version uint32) {
 			if strings.HasPrefix(e.pattern, "GET /debug/") {
 				continue
 			}
-			s, l := laggingServerAt(t, version, fsm.DropToken{Name: "old"})
+			s, l := laggingServer(t, fsm.DropToken{Name: "old"})
 			before := l.View().Index
 			code := statusOf(s.Handler(), e.pattern, "old", validInput(t, e))
 			if e.role == public || slices.Contains(withoutLeader, e.id) {
@@ -248,23 +231,6 @@ func TestRunningNodeHoldsNoEventWithoutALeader(t *testing.T) {
 	}
 }
 
-func TestNodeWithoutAuthenticationCatchesUpOnlyIfItIsNotReady(t *testing.T) {
-	leaderless := errors.New("no leader")
-	for _, test := range []struct {
-		notReady, stuck error
-		want            int
-	}{{nil, nil, 200}, {leaderless, nil, 401}, {leaderless, &cluster.NoQuorum{Leader: "n2"}, 200}, {leaderless, new(cluster.NoQuorum), 503}} {
-		l := &lagging{Cluster: fakecluster.New(fsm.New(fsm.Config{})), notReady: test.notReady, stuck: test.stuck,
-			missed: fsm.SetToken{Token: fsm.Token{Name: "first", Role: fsm.RoleCluster, Hash: fsm.HashToken("first")}}}
-		if _, err := l.Commit(fsm.Init{ClusterID: "c", Version: fsm.Version6}); err != nil {
-			t.Fatal(err)
-		}
-		if got := statusOf(New(Config{Group: l, Nodes: l, Standing: laggingStanding{l}}).Handler(), "POST /v1/transfer", ""); got != test.want {
-			t.Errorf("%+v: %d", test, got)
-		}
-	}
-}
-
 func TestChangeFailsIfTheNodeCannotCatchUp(t *testing.T) {
 	for _, e := range allEndpoints() {
 		if slices.Contains([]string{"createTopic", "createTopics", "changeKeys"}, e.id) {
@@ -299,33 +265,10 @@ func TestRequestOutlastsTheAccessThatItsOwnChangeRemoves(t *testing.T) {
 	}
 }
 
-func TestImpairedNodeChangesNoAccessBelowVersion7(t *testing.T) {
-	impaired, leaderless := &cluster.NoQuorum{Leader: "n2", Reason: "cut off"}, &cluster.NoQuorum{Voters: 3, Reachable: 1}
-	for _, test := range []struct {
-		id       string
-		stuck    error
-		starting bool
-		want     int
-	}{
-		{"createTopic", impaired, false, 200}, {"createTopic", impaired, true, 503}, {"createTopic", leaderless, false, 503},
-		{"leave", impaired, false, 200}, {"remove", impaired, false, 200}, {"transfer", impaired, false, 200},
-		{"changeKeys", impaired, false, 200}, {"addToken", impaired, false, 503}, {"setAccessDefault", impaired, false, 503},
-	} {
-		s, l := laggingServerAt(t, fsm.Version6, map[bool]fsm.Op{true: fsm.Barrier{}}[test.starting])
-		l.stuck = test.stuck
-		e := s.router.endpoints[slices.IndexFunc(s.router.endpoints, func(e endpoint) bool { return e.id == test.id })]
-		if got := statusOf(s.Handler(), e.pattern, "old", validInput(t, e)); got != test.want {
-			t.Errorf("%+v: %d", test, got)
-		}
-	}
-}
-
-func TestAuthenticatedChangeNeedsNoReadFromVersion7(t *testing.T) {
-	for version, want := range map[uint32]int{fsm.Version6: 1, fsm.Version7: 0} {
-		s, l := laggingServerAt(t, version, nil)
-		if code := statusOf(s.Handler(), "DELETE /v1/topics?name=a", "old"); code != 200 || l.catchUps != want {
-			t.Errorf("version %d: %d after %d reads", version, code, l.catchUps)
-		}
+func TestAuthenticatedChangeNeedsNoRead(t *testing.T) {
+	s, l := laggingServer(t, nil)
+	if code := statusOf(s.Handler(), "DELETE /v1/topics?name=a", "old"); code != 200 || l.catchUps != 0 {
+		t.Errorf("%d after %d reads", code, l.catchUps)
 	}
 }
 

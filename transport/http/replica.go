@@ -32,7 +32,6 @@ type replica struct {
 	Group
 	node     localNode
 	standing standing.Source
-	mayLag   bool                                             // false without Config.Standing
 	behind   func(ctx context.Context, index uint64) []string // may be nil
 	visible  fsm.TopicCounter
 }

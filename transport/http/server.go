@@ -65,7 +65,7 @@ func New(config Config) *Server {
 	source := cmp.Or[standing.Source](config.Standing, standing.Fixed{})
 	rt := &router{
 		replica: &replica{
-			Group: config.Group, node: config.Nodes, standing: source, mayLag: config.Standing != nil, behind: config.Behind,
+			Group: config.Group, node: config.Nodes, standing: source, behind: config.Behind,
 		},
 		access:   &accessControl{authorizer, config.Denied},
 		failures: newErrorCounter(log),

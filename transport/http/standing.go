@@ -128,12 +128,6 @@ func (p *replica) change(ctx context.Context, op fsm.Op, submit func(context.Con
 	if err := p.check(standing.Change); err != nil {
 		return false, err
 	}
-	if p.mayLag && p.View().Version < fsm.Version7 {
-		byAdministrator := op != nil && info.endpoint.role == fsm.RoleCluster
-		if err := p.readBeforeChange(ctx, byAdministrator); err != nil {
-			return false, err
-		}
-	}
 	submitted, err = auth.Change{
 		Group: p.Group, CatchUp: p.standing.CatchUp, Submit: submit, Decision: info.passed.Load,
 		Permit: func(v *fsm.View) error {
@@ -152,32 +146,6 @@ func (p *replica) administer(ctx context.Context, call func(context.Context) err
 	_, err := p.change(ctx, nil, call)
 	if refusal, ok := errors.AsType[*standing.Refusal](err); ok {
 		return errorf(api.NotReady, "%v", refusal)
-	}
-	return err
-}
-
-// readBeforeChange catches up with a cluster below version 7, whose leader cannot tell that a decision is outdated. Even
-// a ready node may have missed a revocation, just after a pause or a cut. Only a ready node without authentication saves
-// the round trip.
-//
-// An impaired node cannot catch up. Its old state still decides, except that an old token must not create a new one.
-func (p *replica) readBeforeChange(ctx context.Context, changesAccess bool) error {
-	open := !infoIn(ctx).control.Required(p.View())
-	if open && p.node.Ready() == nil {
-		return nil
-	}
-	err := p.standing.Now().Cause
-	if err == nil {
-		_, err = p.Group.Read(ctx)
-	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		return errorf(api.NotReady, "node %s has not caught up with its cluster; use another node, or see floe status", p.node.ID())
-	}
-	q, noQuorum := errors.AsType[*cluster.NoQuorum](err)
-	impaired := noQuorum && q.Leader != ""
-	mayUseOldTokens := !changesAccess && p.standing.Now().Phase != standing.Starting
-	if impaired && (open || mayUseOldTokens) {
-		return nil
 	}
 	return err
 }

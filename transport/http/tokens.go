@@ -94,7 +94,7 @@ func (s *tokenService) planAdd(ctx context.Context, r *http.Request, req api.New
 func (s *tokenService) addOp(r *http.Request, req api.NewToken, secret string) (fsm.SetToken, error) {
 	t, err := s.newToken(req, time.Now())
 	t.Hash = fsm.HashToken(secret)
-	op := fsm.SetToken{Token: t, By: s.requester(r)}
+	op := fsm.SetToken{Token: t, By: requester(r, s.tls)}
 	if req.Grant != nil {
 		op.Grant = new(grantOf(access.Token(t.Name), *req.Grant))
 	}
@@ -106,14 +106,6 @@ func explainRefusedToken(err error) error {
 		return errorf(api.BadRequest, "cannot add the token %q: %s", refusal.Name, refusal.Detail)
 	}
 	return err
-}
-
-// requester returns nil while older nodes may be members. The checks in this file then prevent a lockout on their own.
-func (s *tokenService) requester(r *http.Request) *fsm.Requester {
-	if s.replica.View().Version < fsm.Version5 {
-		return nil
-	}
-	return requester(r, s.tls)
 }
 
 func (s *tokenService) newToken(req api.NewToken, now time.Time) (fsm.Token, error) {
@@ -179,7 +171,7 @@ func (s *tokenService) removeOp(ctx context.Context, r *http.Request) (fsm.DropT
 		return fsm.DropToken{}, errorf(api.InUse,
 			"%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name)
 	}
-	return fsm.DropToken{Name: name, By: s.requester(r)}, nil
+	return fsm.DropToken{Name: name, By: requester(r, s.tls)}, nil
 }
 
 // planRemove gives the verdict of remove.

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"floe/cluster"
 	"floe/cluster/wake"
 	"floe/topics/access"
 	"floe/transport/http/api"
@@ -105,9 +104,6 @@ func (s *remoteSource) end() {
 
 // untracedReason explains why a node does not take part in a trace.
 func untracedReason(err error) string {
-	if refused, ok := errors.AsType[*cluster.Refused](err); ok && refused.Code == cluster.CodeUnknownMethod {
-		return "it runs v0.3.0 or older; trace there with --addr"
-	}
 	if failed, ok := errors.AsType[*api.Error](err); ok {
 		return failed.Message
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"floe/cluster"
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/memnet"
@@ -35,9 +34,6 @@ func (p *peerPort) Handle(method string, serve peerHandler) { p.handlers[method]
 
 func (p *peerPort) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
 	port := p.cluster.ports[node]
-	if port == nil {
-		return nil, &cluster.Refused{Code: cluster.CodeUnknownMethod}
-	}
 	if _, cut := p.cluster.isolated.Load(node); cut {
 		<-ctx.Done()
 		return nil, errors.New("no response")
@@ -52,8 +48,7 @@ type namedNode struct {
 
 func (n namedNode) ID() string { return n.id }
 
-// tracedCluster has the servers n1, n2 and n3, which share one state with the topic A. Any other member behaves like
-// v0.3.0.
+// tracedCluster has the servers n1, n2 and n3, which share one state with the topic A.
 type tracedCluster struct {
 	*tracing // n1
 	nodes    map[string]*tracing
@@ -123,7 +118,6 @@ func TestLiveTraceCoversAllNodes(t *testing.T) {
 func TestLiveTraceNamesNodesThatItDoesNotCover(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newTracedCluster(t)
-		c.group.Must(fsm.SetMember{Member: fsm.Member{ID: "old"}})
 		c.isolated.Store("n3", true)
 		s := c.open(t, "/v1/trace/topic/next?topic=A&count=2&for=30s")
 		check := func(got *api.TraceCoverage, traced []string, untraced ...api.UntracedNode) {
@@ -132,8 +126,7 @@ func TestLiveTraceNamesNodesThatItDoesNotCover(t *testing.T) {
 				t.Fatalf("coverage (-got +want):\n%s", diff)
 			}
 		}
-		check(s.first.Coverage, []string{"n1", "n2"}, api.UntracedNode{Node: "n3", Why: "it does not respond"},
-			api.UntracedNode{Node: "old", Why: "it runs v0.3.0 or older; trace there with --addr"})
+		check(s.first.Coverage, []string{"n1", "n2"}, api.UntracedNode{Node: "n3", Why: "it does not respond"})
 
 		c.isolated.Delete("n3")
 		check(s.next(t).Coverage, []string{"n3"})

@@ -146,7 +146,6 @@ func (misnamedApp) Apps(context.Context) []api.App {
 
 func TestTraceAndLookupKnowAPassiveSenderByItsAcknowledgements(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.Apps = misnamedApp{} })
-	w.upgrade()
 	w.Do(t, "POST", "/v1/routes", "newrt|start\nmse|1000,service:1|-1|a:1\nmse|1001,10.0.0.5:1|-1|a:1\nnewrt|end\n")
 	w.group.Must(
 		fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "service:1"}}},

@@ -118,7 +118,7 @@ type NodeTraffic struct {
 	Topics    []api.TopicTraffic    `json:"topics"`
 	Endpoints []api.EndpointTraffic `json:"endpoints"`
 	Routes    []api.RouteTraffic    `json:"routes"`
-	// Published and Subjects are as in [api.Top]. Nodes below cluster version 6 may omit them.
+	// Published and Subjects are as in [api.Top].
 	Published uint64             `json:"published,omitempty"`
 	Subjects  api.SubjectTraffic `json:"subjects,omitzero"`
 }

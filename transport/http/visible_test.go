@@ -34,7 +34,7 @@ func readerGroup(t *testing.T) Group {
 // rootGroup has the topics a and secret, the administrator's token "root", and the result of further ops.
 func rootGroup(t *testing.T, ops ...fsm.Op) Group {
 	g := fakecluster.New(fsm.New(fsm.Config{}))
-	first := []fsm.Op{fsm.Init{ClusterID: "c", Version: fsm.Version6}, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "secret"},
+	first := []fsm.Op{fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion}, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "secret"},
 		fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root")}}}
 	for _, op := range append(first, ops...) {
 		if _, err := g.Commit(op); err != nil {

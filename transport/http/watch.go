@@ -46,7 +46,7 @@ func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64
 		text, named = last, true
 	}
 	v := s.replica.View()
-	if err := cmp.Or(s.replica.requireState(v), s.checkStanding(r), requireHistory(v)); err != nil {
+	if err := cmp.Or(s.replica.requireState(v), s.checkStanding(r)); err != nil {
 		return 0, err
 	}
 	if !named {

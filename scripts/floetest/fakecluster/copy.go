@@ -15,7 +15,6 @@ func (c *Cluster) BecomeCopy(t testing.TB) {
 		t.Fatal(err)
 	}
 	for _, op := range []fsm.Op{
-		fsm.RaiseVersion{Version: fsm.ProgramVersion},
 		fsm.StageRestore{Data: backup.Bytes(), Replace: true},
 		fsm.CommitRestore{Parts: 1, Replace: true, Copy: true},
 	} {

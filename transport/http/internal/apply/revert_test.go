@@ -26,7 +26,7 @@ func TestNoRevertIsOfferedOnceAnotherClientHasUndoneThePrune(t *testing.T) {
 		}
 		return Engine{State: fixedView{view: g.View()}}
 	}
-	commit(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version6}, fsm.CreateTopic{Name: "a"})
+	commit(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion}, fsm.CreateTopic{Name: "a"})
 	before, ctx := g.View().Index, t.Context()
 	if !commit(fsm.DestroyTopic{Name: "a"}).canRevert(ctx, before) {
 		t.Error("no revert is offered after the prune")

@@ -19,7 +19,7 @@ import (
 // An undo file has the line undoMagic followed by the cluster id, then one encoded command per line in base64, and then
 // the line undoEnd. It holds ops and not a script, because scripts express neither removals nor subscriptions.
 //
-// From cluster version 7 on, one more line has undoLeft followed by undoFile.left, as JSON in base64.
+// One more line has undoLeft followed by undoFile.left, as JSON in base64. Files from before cluster version 7 lack it.
 const (
 	undoLeft  = "left "
 	undoMagic = "floe-undo 1 "
@@ -73,7 +73,7 @@ func Simulate(v *fsm.View, ops []fsm.Op) (Simulation, error) {
 	if err != nil {
 		return s, withoutPart(err)
 	}
-	s.after, s.revertible = after, !change.Cut && v.Version >= fsm.HistoryVersion && !slices.ContainsFunc(ops, isSetting)
+	s.after, s.revertible = after, !change.Cut && !slices.ContainsFunc(ops, isSetting)
 	return s, nil
 }
 
@@ -195,10 +195,8 @@ func encodeUndoFile(v *fsm.View, ops []fsm.Op, values map[string]string) ([]byte
 		}
 		file.Write(append(base64.StdEncoding.AppendEncode(file.AvailableBuffer(), b), '\n'))
 	}
-	if v.Version >= fsm.Version7 { // an older node would take the line for damage
-		left, _ := json.Marshal(values) // cannot fail for strings
-		file.WriteString(undoLeft + base64.StdEncoding.EncodeToString(left) + "\n")
-	}
+	left, _ := json.Marshal(values) // cannot fail for strings
+	file.WriteString(undoLeft + base64.StdEncoding.EncodeToString(left) + "\n")
 	file.WriteString(undoEnd + "\n")
 	const restOfRequest = 1 << 20
 	if file.Len()+len(commands)+restOfRequest > MaxRequest { // JSON takes two bytes for a line end

@@ -76,7 +76,7 @@ func offerLoadUndo(v *fsm.View, load fsm.ChangeRoutes, receipt string, p *access
 		return nil // the proposal gets the same refusal, and an audit line
 	}
 	undo := fsm.ChangeRoutes{Blocks: inverse.Blocks}
-	revertible := !inverse.Cut && v.Version >= fsm.HistoryVersion
+	revertible := !inverse.Cut
 	if revertible || !restores(undo) || checkUndo(v, p, undo) != nil {
 		return nil
 	}

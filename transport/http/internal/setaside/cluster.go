@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"floe/cluster"
 	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/internal/failed"
@@ -112,13 +111,6 @@ func (c *Cluster) call(ctx context.Context, method string, s Selection) (out rep
 	return out, err
 }
 
-func reasonFor(err error) string {
-	if errors.Is(err, &cluster.Refused{Code: cluster.CodeUnknownMethod}) {
-		return "it runs an older version"
-	}
-	return "it does not respond"
-}
-
 // List returns the files of all members.
 func (c *Cluster) List(ctx context.Context) api.FailedList {
 	members := c.Local.View().Members
@@ -132,7 +124,7 @@ func (c *Cluster) List(ctx context.Context) api.FailedList {
 	for i, m := range members {
 		list.Files = append(list.Files, replies[i].Files...)
 		if errs[i] != nil {
-			list.Missing = append(list.Missing, api.MissingNode{Node: m.ID, Reason: reasonFor(errs[i])})
+			list.Missing = append(list.Missing, api.MissingNode{Node: m.ID, Reason: "it does not respond"})
 		}
 	}
 	return list
@@ -145,7 +137,7 @@ func (c *Cluster) callOwner(ctx context.Context, method string, s Selection, sil
 	}
 	out, err := c.call(ctx, method, s)
 	if err != nil {
-		return reply{}, &api.Error{Kind: silence, Message: fmt.Sprintf("no reply from node %s: %s", s.Node, reasonFor(err))}
+		return reply{}, &api.Error{Kind: silence, Message: fmt.Sprintf("no reply from node %s: it does not respond", s.Node)}
 	}
 	if out.Error == nil {
 		return out, nil

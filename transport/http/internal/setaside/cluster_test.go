@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"floe/cluster"
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
@@ -16,17 +15,14 @@ import (
 
 type handler = func(ctx context.Context, from string, body []byte) ([]byte, error)
 
-// peers has the handlers of n2, by method, and stands in for the nodes "older" and "silent".
+// peers has the handlers of n2, by method, and stands in for the node "silent".
 type peers map[string]handler
 
 func (p peers) Handle(method string, serve handler) { p[method] = serve }
 
 func (p peers) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
-	switch node {
-	case "n2":
+	if node == "n2" {
 		return p[method](ctx, "n1", body)
-	case "older":
-		return nil, &cluster.Refused{Code: cluster.CodeUnknownMethod}
 	}
 	<-ctx.Done()
 	return nil, ctx.Err()
@@ -45,7 +41,7 @@ func newCluster(t *testing.T, content string) (*Cluster, *fixture) {
 	n1, n2 := newFixture(t, line("a", "local")), newFixture(t, content)
 	n1.ID = "n1"
 	n1.View = func() *fsm.View {
-		return &fsm.View{Graph: topics.New("IceStorm"), Members: []fsm.Member{{ID: "n1"}, {ID: "n2"}, {ID: "older"}, {ID: "silent"}}}
+		return &fsm.View{Graph: topics.New("IceStorm"), Members: []fsm.Member{{ID: "n1"}, {ID: "n2"}, {ID: "silent"}}}
 	}
 	n2.ID = "n2"
 	n2.listed.Node = "n2"
@@ -75,7 +71,7 @@ func TestListNamesTheMissingNodesBeforeItsDeadline(t *testing.T) {
 		if f := list.Files; len(f) != 2 || f[0].Node != "n1" || f[1].Node != "n2" || f[1].Path != n2.path || f[1].Events != 2 {
 			t.Errorf("files = %+v", f)
 		}
-		want := []api.MissingNode{{Node: "older", Reason: "it runs an older version"}, {Node: "silent", Reason: "it does not respond"}}
+		want := []api.MissingNode{{Node: "silent", Reason: "it does not respond"}}
 		if !slices.Equal(list.Missing, want) {
 			t.Errorf("missing = %v, want %v", list.Missing, want)
 		}

@@ -107,7 +107,7 @@ func TestLineWithoutAReceiverWaitsForTheSubscriberOfItsFile(t *testing.T) {
 		return fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{
 			Identity: topics.Identity{Category: category, Name: "s"}, Proxy: []byte{1}}}
 	}
-	for _, op := range []fsm.Op{fsm.Init{ClusterID: "c", Instance: "i", Version: fsm.Version7}, fsm.CreateTopic{Name: "a"},
+	for _, op := range []fsm.Op{fsm.Init{ClusterID: "c", Instance: "i", Version: fsm.ProgramVersion}, fsm.CreateTopic{Name: "a"},
 		subscribe("other"), subscribe("shop")} {
 		f.removeAll(0, f.newReplay())
 		f.want("", old)
