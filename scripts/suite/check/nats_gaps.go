@@ -12,10 +12,9 @@ import (
 // brokenStreamText is part of the problem about the events that a broken stream between two nodes has lost.
 const brokenStreamText = "events that were published on node"
 
-// brokenStreamReport matches that problem for the nodes of a subscriber and a publisher. Releases up to v0.10.0 say
-// "missed any".
+// brokenStreamReport matches that problem for the nodes of a subscriber and a publisher.
 func brokenStreamReport(subscriberNode, publisherNode string) *regexp.Regexp {
-	return regexp.MustCompile(fmt.Sprintf("of node %s (may have missed|missed any) %s %s ",
+	return regexp.MustCompile(fmt.Sprintf("of node %s may have missed %s %s ",
 		regexp.QuoteMeta(subscriberNode), brokenStreamText, regexp.QuoteMeta(publisherNode)))
 }
 

@@ -33,11 +33,8 @@ type Model struct {
 	// Version is the index of the last route change, or 0. Loaded is true once routes have been loaded.
 	Version uint64 `json:"version"`
 	Loaded  bool   `json:"loaded"`
-	// MapOnly is set while only MEIDs have been loaded, if TracksMapOnly is set, which it is from cluster version 4 on.
-	MapOnly       bool `json:"map_only,omitempty"`
-	TracksMapOnly bool `json:"tracks_map_only,omitempty"`
-	// RandomIDs is set from cluster version 7 on.
-	RandomIDs bool `json:"random_ids,omitempty"`
+	// MapOnly is set while only MEIDs have been loaded.
+	MapOnly bool `json:"map_only,omitempty"`
 
 	nextID uint64 // of the next topic that the current command creates, or 0 for the next serial
 	made   map[topic]bool
@@ -70,7 +67,6 @@ func From(v *fsm.View) (*Model, error) {
 	m := New()
 	m.Index, m.Serial, m.Version, m.Loaded = v.Index, v.Graph.Serial(), v.Routes.Version, v.Routes.LoadedAt != 0
 	m.MapOnly = v.Routes.MapOnly
-	m.raise(v.Version)
 	for t := range v.Graph.All() {
 		m.Topics[t.Name] = uint64(t.ID)
 		for _, l := range t.Links {
@@ -127,7 +123,7 @@ func (m *Model) Apply(index uint64, data []byte) error {
 		return nil
 	}
 	m.nextID = 0
-	if random := binary.BigEndian.Uint64(c.Request[8:]) >> 12; m.RandomIDs && random != 0 {
+	if random := binary.BigEndian.Uint64(c.Request[8:]) >> 12; random != 0 {
 		m.nextID = LowestRandomID + random
 	}
 	if _, err := m.apply(c.Op); err != nil {
@@ -139,10 +135,6 @@ func (m *Model) Apply(index uint64, data []byte) error {
 // apply applies op and reports whether it was accepted.
 func (m *Model) apply(op fsm.Op) (bool, error) {
 	switch o := op.(type) {
-	case fsm.Init:
-		m.raise(o.Version)
-	case fsm.RaiseVersion:
-		m.raise(o.Version)
 	case fsm.CreateTopic:
 		return m.create(o.Name), nil
 	case fsm.DestroyTopic:
@@ -181,11 +173,6 @@ func (m *Model) apply(op fsm.Op) (bool, error) {
 		return false, fmt.Errorf("the model does not support a command of kind %d", op.Kind())
 	}
 	return true, nil // the remaining commands affect neither topics nor routes
-}
-
-func (m *Model) raise(version uint32) {
-	m.TracksMapOnly = m.TracksMapOnly || version >= fsm.Version4
-	m.RandomIDs = m.RandomIDs || version >= fsm.Version7
 }
 
 func (m *Model) create(name string) bool {

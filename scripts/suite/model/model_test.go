@@ -20,8 +20,8 @@ func TestModelMatchesStateMachineOnRandomLogs(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		state, m := fsm.New(fsm.Config{}), model.New()
-		commands := []fsm.Command{{Op: fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.AutomaticVersion}},
-			{Op: fsm.SetPolicy{Policy: fsm.Policy{Pattern: ">", Durable: true}}}, {Op: fsm.RaiseVersion{Version: fsm.Version10}}}
+		commands := []fsm.Command{{Op: fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion}},
+			{Op: fsm.SetPolicy{Policy: fsm.Policy{Pattern: ">", Durable: true}}}}
 		for range 400 {
 			commands = append(commands, randomCommand(r, commands))
 		}

@@ -51,7 +51,7 @@ func (m *Model) changeRoutes(blocks []fsm.RouteBlock, cond fsm.Condition) (bool,
 	if maps.Equal(routes, m.Routes) && maps.Equal(owners, m.Owners) && !firstTable {
 		return true, nil
 	}
-	m.MapOnly = m.TracksMapOnly && (m.MapOnly || m.Version == 0) && len(routes) == 0 && !fullTable
+	m.MapOnly = (m.MapOnly || m.Version == 0) && len(routes) == 0 && !fullTable
 	m.Routes, m.Owners, m.Version, m.Loaded = routes, owners, m.Index, true
 	m.loads, m.parts = nil, nil // staged changes were based on the previous routes
 	return true, nil

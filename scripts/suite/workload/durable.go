@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
-	"golang.org/x/mod/semver"
 
-	"floe/fsm"
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
 	"floe/transport/http/api"
@@ -30,8 +28,6 @@ type Durable struct {
 	// MixedReleases is set if some nodes run another release. The workload then omits what older releases do not promise.
 	MixedReleases bool
 
-	// receipts is set if the durable topics have receipts.
-	receipts    bool
 	subscribers []*durableSubscriber
 	groups      []*durableGroup
 	released    atomic.Bool
@@ -57,9 +53,7 @@ type durableState struct {
 
 const (
 	durableTopic = check.DurableTopic
-	// lastWithoutReceipts lets a run judge the other guarantees of an older binary.
-	lastWithoutReceipts = "v0.10.0"
-	durablePace         = 100 * time.Millisecond
+	durablePace  = 100 * time.Millisecond
 	// durablePatience is how long Finish waits without a delivery. It exceeds the time that a link may stay down.
 	durablePatience = check.LinkLimit + 5*time.Second
 )
@@ -98,16 +92,7 @@ func (d *Durable) Setup(ctx context.Context) error {
 func (d *Durable) setUpSite(ctx context.Context, site Site) error {
 	c := newClient(site.Nodes[0])
 	defer c.Close()
-	status, err := c.Status(ctx)
-	if err != nil {
-		return err
-	}
-	policy, hasVersion7 := api.Policy{Durable: true}, status.ClusterVersion >= fsm.Version7
-	if hasVersion7 {
-		policy.RetrySeconds = 600
-	}
-	d.receipts = !d.MixedReleases && semver.Compare(status.Version, lastWithoutReceipts) > 0
-	policy.Receipts = d.receipts
+	policy := api.Policy{Durable: true, RetrySeconds: 600, Receipts: !d.MixedReleases}
 	for _, topic := range append([]string{durableTopic, resultTopic}, sideTopics...) {
 		policy.Pattern = topic
 		if _, err := c.SetPolicy(ctx, policy); err != nil {
@@ -117,7 +102,7 @@ func (d *Durable) setUpSite(ctx context.Context, site Site) error {
 			return fmt.Errorf("create %s: not acknowledged", topic)
 		}
 	}
-	return d.subscribe(site, hasVersion7)
+	return d.subscribe(site)
 }
 
 // Subscribers describes the subscriptions that Setup has made.
@@ -146,7 +131,7 @@ func (d *Durable) Run(ctx context.Context) {
 			for protocol, dial := range durableProtocols {
 				all.Go(func() { d.publish(ctx, n, n.Name+"-"+protocol, dial) })
 			}
-			if d.receipts {
+			if !d.MixedReleases {
 				all.Go(func() { d.publish(ctx, n, n.Name+"-receipts", dialForReceipts) })
 			}
 		}

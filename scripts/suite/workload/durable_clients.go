@@ -115,7 +115,7 @@ type durableSubscriber struct {
 	thread   sync.Mutex // see lags
 }
 
-func (d *Durable) subscribe(site Site, hasVersion7 bool) error {
+func (d *Durable) subscribe(site Site) error {
 	for _, k := range []struct {
 		name  string
 		mode  proto.ProxyMode
@@ -126,9 +126,6 @@ func (d *Durable) subscribe(site Site, hasVersion7 bool) error {
 		{"throwing-ordered", proto.Twoway, throws}, {"throwing-oneway", proto.Oneway, throws},
 		{"moving-ordered", proto.Twoway, moves}, {"slow-oneway", proto.Oneway, lags}, {"slow-ordered", proto.Twoway, lags},
 	} {
-		if k.habit >= throws && !hasVersion7 {
-			continue
-		}
 		s := &durableSubscriber{workload: d, number: len(d.subscribers), habit: k.habit, mode: k.mode,
 			host: Node{Local: d.Host}, nodes: site.Nodes}
 		s.DurableSubscriber = check.DurableSubscriber{Name: site.Name + "-" + k.name, Site: site.Name,
