@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// recheckEvery is the interval at which a cluster is queried again if it does not accept links over TLS, or did not
-	// respond.
+	// recheckEvery is the interval at which a cluster is queried again if it did not respond.
 	recheckEvery = 5 * time.Second
 	// checkTimeout limits how long an unresponsive cluster delays [Federation.Encryption].
 	checkTimeout = time.Second
@@ -80,40 +79,13 @@ func (f *Federation) check(ctx context.Context, clusterID string, topic topics.I
 	}
 }
 
-// Run announces this cluster's links, and tracks the addresses and upgrades of other clusters, until ctx is done.
+// Run announces this cluster's links, and tracks the addresses of other clusters, until ctx is done.
 func (f *Federation) Run(ctx context.Context) error {
 	var workers sync.WaitGroup
 	workers.Go(func() { f.trackClusters(ctx) })
 	workers.Go(func() { f.keepAnnouncing(ctx) })
-	if f.config.CertName != "" {
-		f.awaitUpgrades(ctx)
-	}
 	workers.Wait()
 	return nil
-}
-
-// awaitUpgrades keeps querying the linked clusters that do not accept links over TLS, so that busy links switch to TLS
-// soon after such a cluster is upgraded. It returns when ctx is done.
-func (f *Federation) awaitUpgrades(ctx context.Context) {
-	ticker := time.NewTicker(recheckEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		v := f.config.Group.View()
-		older := func(p fsm.Peer) bool { r := f.remote(p.ID); return r.responded && r.certName == "" }
-		if !slices.ContainsFunc(v.Clusters, older) {
-			continue
-		}
-		for id, topic := range linkTargets(v) {
-			if older(fsm.Peer{ID: id}) {
-				f.check(ctx, id, topic)
-			}
-		}
-	}
 }
 
 // linkTargets returns one linked topic of each cluster that a link leads to, by cluster id.

@@ -21,7 +21,7 @@ func (f *Federation) Entrance(clusterID string) (address string, relays bool) {
 		return "", false
 	}
 	onlyIceEncrypts := r.secureProxy && r.certName == "" // a relay would carry the events in plaintext
-	return r.responder, r.relays && !onlyIceEncrypts
+	return r.responder, !onlyIceEncrypts
 }
 
 // findEntrance finds out whether the nodes of a cluster that has just responded are reachable at their own addresses.

@@ -101,8 +101,6 @@ type remote struct {
 	responder string
 	// hiddenAt is when only a shared address was last found to respond. It is zero if the nodes' own addresses do.
 	hiddenAt time.Time
-	// relays is set if its nodes pass link connections on to each other.
-	relays bool
 	// running is the address of the node that was last reported to run, at runningAt.
 	running   string
 	runningAt time.Time
@@ -142,7 +140,7 @@ type hello struct {
 	TLSLinks string `json:"tls_links,omitempty"`
 	// MessageSizeMax is the responding node's limit for a message on a link.
 	MessageSizeMax int `json:"message_size_max,omitempty"`
-	// Relays is set if all nodes accept relay connections.
+	// Relays is set if all nodes accept relay connections. A cluster without it is too old for links.
 	Relays bool `json:"relays,omitempty"`
 	// Process is the responder.
 	Process process `json:"process,omitzero"`
@@ -241,6 +239,9 @@ func (f *Federation) queryTopic(ctx context.Context, peer fsm.Peer, method strin
 	if err != nil {
 		return a, err
 	}
+	if method == linkMethod && !a.Relays {
+		return response{}, errOlderCluster
+	}
 	f.learn(a)
 	if !a.Found {
 		return a, ErrNoTopic
@@ -267,7 +268,6 @@ func (f *Federation) learn(a response) {
 	secure := a.Found && f.config.Secure != nil && f.config.Secure(a.Proxy)
 	f.update(a.ClusterID, func(r *remote) {
 		r.responded, r.messageSizeMax = true, a.MessageSizeMax
-		r.relays = a.Relays
 		if len(a.Addresses) > 0 {
 			r.addresses = a.gateways()
 		}
@@ -286,11 +286,14 @@ func Asks(method string) bool { return strings.HasPrefix(method, methodPrefix) }
 // methodPrefix starts the name of every federation RPC.
 const methodPrefix = "federation."
 
+// linkMethod requests the target of an existing link.
+const linkMethod = methodPrefix + "link"
+
 // Register installs the handlers of the federation RPCs on the peer port.
 func (f *Federation) Register(handle func(method string, serve func(ctx context.Context, from string, body []byte) ([]byte, error))) {
 	handle(methodPrefix+"hello", func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(f.hello()) })
 	handle(methodPrefix+"topic", f.serveTopic)
-	handle(methodPrefix+"link", f.serveTopic)
+	handle(linkMethod, f.serveLink)
 	handle(nodeMethod, f.serveNode)
 	handle(receiverMethod, f.serveReceiver)
 	handle(announceMethod, f.serveAnnouncement)
@@ -334,14 +337,21 @@ func (f *Federation) serveTopic(ctx context.Context, _ string, body []byte) ([]b
 		t = find(v, q)
 		a.Destroyed = t == nil && q.ofLink() && v.Destroyed(q.ID)
 	}
-	if t == nil && q.ofLink() && !a.Destroyed && !q.NeedsProof {
-		return nil, errLostForOlder
-	}
 	if t != nil {
 		a.Found, a.Name, a.ID, a.Proxy = true, t.Name, t.ID, f.config.LinkProxy(t)
 		a.Ordinary = !f.config.Group.View().PolicyOf(t.Name).Durable
 	}
 	return json.Marshal(a)
+}
+
+// serveLink is serveTopic for the sender of a link. It refuses a sender that would remove its link, and so its backlog,
+// because a recovery has lost the target.
+func (f *Federation) serveLink(ctx context.Context, from string, body []byte) ([]byte, error) {
+	var q topicRequest
+	if err := json.Unmarshal(body, &q); err == nil && !q.NeedsProof {
+		return nil, errOlderSender
+	}
+	return f.serveTopic(ctx, from, body)
 }
 
 func find(v *fsm.View, q topicRequest) *topics.Topic {

@@ -27,9 +27,6 @@ type receiverRequest struct {
 // LastReceiver returns the peer and Ice addresses (host:port) of the member of a cluster that last received events from
 // a node with this node's id. It returns nil if there is none, or if the cluster cannot tell.
 func (f *Federation) LastReceiver(ctx context.Context, clusterID string) []string {
-	if hasVersion7 := f.remote(clusterID).relays; !hasVersion7 {
-		return nil
-	}
 	addresses, _, _ := f.surveys.Do(clusterID, func() (any, error) { // all links to the cluster may ask at once
 		peer, _ := clusterByID(f.config.Group.View(), clusterID)
 		r, err := f.callCluster(ctx, peer, receiverMethod, receiverRequest{Sender: f.config.Node})

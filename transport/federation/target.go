@@ -18,8 +18,11 @@ const noTopic = math.MaxUint64
 // ofLink reports whether the request is for the target of an existing link.
 func (q topicRequest) ofLink() bool { return q.ID != 0 && q.ID != noTopic }
 
-// errLostForOlder fails the request of a release up to v0.5.0, which would remove its link if it got a response.
-var errLostForOlder = errors.New("the linked topic is lost: create it there, and repeat floe link with --replace")
+// These errors keep a link waiting, with its backlog, until the older of its two clusters is upgraded.
+var (
+	errOlderCluster = errors.New("the other cluster has a node older than v0.11.0, so events wait; upgrade all its nodes")
+	errOlderSender  = errors.New("links from a release older than v0.11.0 wait; upgrade the nodes that send the events")
+)
 
 // LinkProxy requests the marshalled Ice proxy that receives events for a topic of another cluster. The result is not
 // cached. ErrNoTopic means that the topic is missing, for whatever reason.
@@ -33,7 +36,7 @@ func (f *Federation) queryByID(ctx context.Context, clusterID string, topic topi
 	if !known {
 		return response{}, fmt.Errorf("cluster id %s: %w", clusterID, fsm.ErrNoCluster)
 	}
-	return f.queryTopic(ctx, peer, methodPrefix+"link", topicRequest{ClusterID: clusterID, ID: topic, NeedsProof: true})
+	return f.queryTopic(ctx, peer, linkMethod, topicRequest{ClusterID: clusterID, ID: topic, NeedsProof: true})
 }
 
 // Locate is like LinkProxy for the target of a link from a local topic, and also updates [Federation.Entrance]. It

@@ -1,6 +1,8 @@
 package federation_test
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -30,7 +32,7 @@ func TestOnlyADestroyedTargetCountsAsGone(t *testing.T) {
 				t.Errorf("id %d: %v", id, err)
 			}
 			_, err = west.Ask(t.Context(), "e1:1", "federation.link", fmt.Appendf(nil, `{"cluster_id":"E","id":%d}`, id))
-			if (err != nil) != (id == lost) {
+			if err == nil {
 				t.Errorf("id %d, requested by an older release: %v", id, err)
 			}
 		}
@@ -133,6 +135,28 @@ func TestReplacementMovesNoLinksOfANameThatStillWorks(t *testing.T) {
 		}{{"copy", "C", fsm.ErrCluster}, {"copy", "E", nil}, {"east", "C", nil}} {
 			if _, err := f.Replacement(t.Context(), fsm.Peer{Name: c.name, ID: c.id}); !errors.Is(err, c.want) {
 				t.Errorf("%s by %s: %v, want %v", c.name, c.id, err, c.want)
+			}
+		}
+	})
+}
+
+// olderCluster responds as a node does whose cluster has a member that predates relays.
+type olderCluster struct{ replica }
+
+func (o olderCluster) Ask(ctx context.Context, address, method string, body []byte) ([]byte, error) {
+	reply, err := o.replica.Ask(ctx, address, method, body)
+	return bytes.Replace(reply, []byte(`"relays":true`), []byte(`"relays":false`), 1), err
+}
+
+func TestLinkToAnOlderClusterWaitsWhetherOrNotItsTargetExists(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, "e1:1")
+		east.do(fsm.CreateTopic{Name: "c"}, fsm.DestroyTopic{Name: "c"})
+		f := federation.New(federation.Config{Group: olderCluster{west}})
+		for _, target := range []topics.Remote{eastTopic("b", 1), eastTopic("c", 2)} {
+			_, err := f.Locate(t.Context(), 1, target)
+			if errors.Is(err, federation.ErrNoTopic) || !strings.Contains(fmt.Sprint(err), "upgrade all its nodes") {
+				t.Errorf("%s: %v", target.Identity.Name, err)
 			}
 		}
 	})

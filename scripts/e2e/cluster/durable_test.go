@@ -1,12 +1,12 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 	"testing"
 
-	"floe/fsm"
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
@@ -25,16 +25,22 @@ func wantNumbered(t *testing.T, received func(string) []int, subscriber string, 
 	}
 }
 
-func TestDurableTopicNeedsTheWholeUpgradeAndLinksToAnOlderCluster(t *testing.T) {
+// A link notices v0.5.0 before it connects, and v0.6.0 by its first reply.
+func TestLinkToAnOlderReleaseKeepsItsBacklogUntilTheUpgrade(t *testing.T) {
 	needs.Soak(t, "long")
-	all := releases(t)
-	old := floetest.BuildRelease(t, all[slices.IndexFunc(all, func(r release) bool { return r.name == "v0.4.0" })].commit)
+	for _, r := range releases(t) {
+		if r.name == "v0.5.0" || r.name == "v0.6.0" {
+			t.Run(r.name, r.checkLinkWaits)
+		}
+	}
+}
+
+func (r release) checkLinkWaits(t *testing.T) {
 	c, east := floetest.NewCluster(t, 3), floetest.NewNode(t, "east")
-	first, last := c.Nodes[0], c.Nodes[2]
-	east.Program = old
+	first := c.Nodes[0]
+	east.Program = floetest.BuildRelease(t, r.commit)
 	east.Start()
 	for _, n := range c.Nodes {
-		n.Program = old
 		n.Start("--join", c.Peers(), "--bootstrap-expect", "3")
 	}
 	c.WaitVoters(3)
@@ -45,18 +51,11 @@ func TestDurableTopicNeedsTheWholeUpgradeAndLinksToAnOlderCluster(t *testing.T) 
 	}
 	first.Must("clusters", "add", "east", east.Peer())
 	first.Must("link", "A", "east/B")
-	east.Stop()
+
 	publishNumbered(t, first, 0, 50)
-	for _, n := range c.Nodes {
-		if n == last {
-			wantExit(t, first.Floe("policy", "set", "A", "--durable"), 1, "upgrade")
-		}
-		n.Stop()
-		n.Program = ""
-		n.Start()
-		c.WaitVoters(3)
-	}
-	first.WaitStatus("upgraded", func(s api.Status) bool { return s.ClusterVersion == fsm.AutomaticVersion })
+	first.WaitStatus("the remedy", func(s api.Status) bool {
+		return strings.Contains(fmt.Sprint(s.Problems), "upgrade all its nodes")
+	})
 	first.Must("policy", "set", "A", "--durable")
 	publishNumbered(t, first, 50, 100)
 	first.Kill()
@@ -64,6 +63,9 @@ func TestDurableTopicNeedsTheWholeUpgradeAndLinksToAnOlderCluster(t *testing.T) 
 	c.WaitVoters(3)
 	first.WaitReady()
 	first.Must("leave")
+
+	east.Stop()
+	east.Program = ""
 	east.Start()
 	received := serveSubscribers(t, 0)
 	wantNumbered(t, received, "A", 100)

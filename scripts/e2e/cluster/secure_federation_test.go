@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -267,39 +266,5 @@ func TestEncryptedLinkDeliversOnceWhenRepliesAreLost(t *testing.T) {
 	f.expect(s, "last")
 	if cuts := f.tap.cuts.Load(); cuts < 2 {
 		t.Errorf("lost replies = %d, want at least 2", cuts)
-	}
-}
-
-func TestLinkToOlderReleaseIsEncryptedAfterItsUpgrade(t *testing.T) {
-	t.Parallel()
-	all := releases(t)
-	old := floetest.BuildRelease(t, all[slices.IndexFunc(all, func(r release) bool { return r.name == "v0.3.0" })].commit)
-	f := newFederated(t)
-	east, west := trustEachOther(t)
-	f.west.Program = old
-	restartWith(f.east, east...)
-	restartWith(f.west, west...)
-	wantExit(t, f.link(), 0, "unencrypted")
-	f.wantShown(false)
-	if !f.readable() {
-		t.Error("the payload to v0.3.0 is not readable")
-	}
-
-	f.east.Must("create", "B")
-	f.west.Must("clusters", "add", "east", f.east.Peer())
-	f.west.Must("link", "N", "east/B")
-	back, err := f.east.Client(floetest.Patience).Subscribe(t.Context(), []string{"B"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	f.west.Must("pub", "N", "from v0.3.0")
-	f.expect(back, "from v0.3.0")
-
-	f.west.Program = ""
-	restartWith(f.west, west...)
-	f.east.WaitStatus("no warning", func(st api.Status) bool { return len(st.Warnings) == 0 })
-	f.wantShown(true)
-	if f.readable() {
-		t.Error("the payload is readable after the upgrade")
 	}
 }

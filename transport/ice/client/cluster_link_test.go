@@ -104,7 +104,7 @@ func TestLinkLeavesHomeThatIsGoneAndDoesNotReturn(t *testing.T) {
 	})
 }
 
-func TestLinkLeavesSilentHomeOfOlderClusterAfterSendTimeout(t *testing.T) {
+func TestLinkLeavesSilentHomeOfAClusterThatCannotTellAfterSendTimeout(t *testing.T) {
 	withHome(t, false, func(f *farCluster) {
 		f.silenceHome()
 		f.publish("b")
@@ -117,7 +117,7 @@ func TestLinkLeavesSilentHomeOfOlderClusterAfterSendTimeout(t *testing.T) {
 	})
 }
 
-func TestLinkSoonLeavesRefusingHomeOfOlderCluster(t *testing.T) {
+func TestLinkSoonLeavesRefusingHomeOfAClusterThatCannotTell(t *testing.T) {
 	withHome(t, false, func(f *farCluster) {
 		f.home.stop()
 		f.publish("b")
@@ -237,7 +237,7 @@ func TestLinkLeavesFrozenHomeOnceItsClusterReportsItDown(t *testing.T) {
 		f.home.set(always(holdReply))
 		f.home.set(func(s *server) { s.skipValidate = true })
 		f.publish("b")
-		time.Sleep(20 * time.Second)
+		time.Sleep(lineSilence / 2) // the connection is not yet replaced
 		wantEqual(f.t, f.receiver().LastError, "")
 		f.gone.Store(true)
 		time.Sleep(2 * time.Second)

@@ -107,7 +107,11 @@ func TestDurableLinkRepeatsUntilTheOtherSideAccepts(t *testing.T) {
 				st.publish(names(2)[i])
 				time.Sleep(time.Second)
 			}
-			wantEqual(t, s.events(), []string{"e0", "e0", "e1", "e1"})
+			want := []string{"e0", "e0", "e1", "e1"}
+			if toFloe { // it detects the repetition of an unanswered request
+				want = want[1:]
+			}
+			wantEqual(t, s.events(), want)
 			wantEqual(t, st.receiver().Counts, delivery.Counts{Offered: 2, Delivered: 2})
 		})
 	}

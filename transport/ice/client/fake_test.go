@@ -25,6 +25,7 @@ import (
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/delivery"
+	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
 	"floe/transport/internal/tcpinfo"
 )
@@ -302,6 +303,10 @@ func (s *server) answer(r *proto.Request, v action) []byte {
 		return proto.AppendNotExist(nil, proto.StatusObjectNotExist, &other)
 	case replyUnknown:
 		return proto.AppendUnknown(nil, r.ID, proto.StatusUnknownException, "servant threw")
+	}
+	if _, fromFloe := r.Context.Lookup(linkkey.Origin); fromFloe {
+		reply, result := proto.BeginResult(nil, r.ID, proto.Encoding11)
+		return proto.EndResult(linkkey.AppendOffer(reply, proto.DefaultMaxSize), result)
 	}
 	if s.result != nil {
 		reply := proto.Reply{ID: r.ID, Encaps: s.result(r)}

@@ -65,7 +65,7 @@ type peerKind int
 
 const (
 	peerUnknown peerKind = iota
-	// peerSerial is an IceStorm or an older floe. Each link has one request in flight, and the limit does not apply.
+	// peerSerial is an IceStorm. Each link has one request in flight, and the limit does not apply.
 	peerSerial
 	// peerPipelined executes the requests of a link in order.
 	peerPipelined

@@ -219,21 +219,16 @@ func TestRequestsAreSplitForAReceiverThatReturnsWithALowerLimit(t *testing.T) {
 
 func TestSerialReceiverGetsOneMessageThatGrowsOnlyWithAKnownLimitAndAFastLine(t *testing.T) {
 	for _, c := range []struct {
-		floe                        bool
 		declared, rate, least, most int
 	}{
-		{false, 0, 8e6, 120 << 10, 132 << 10}, {false, 600e3, 8e6, 560e3, 600e3}, {false, 20e3, 8e6, 9e3, 20e3},
-		{false, 1 << 20, 50e3, 120 << 10, 132 << 10}, {true, 20e3, 8e6, 300e3, 330e3},
+		{0, 8e6, 120 << 10, 132 << 10}, {600e3, 8e6, 560e3, 600e3}, {20e3, 8e6, 9e3, 20e3},
+		{1 << 20, 50e3, 120 << 10, 132 << 10},
 	} {
 		memnet.Test(t, func(t *testing.T) {
 			f := newFarNode(t, c.rate, oceanTrip)
 			f.with(func() { f.serial = true })
 			st := newFixture(t, Config{Clusters: f, LinkMessageSizeMax: c.declared}, delivery.Config{})
-			to := otherCluster
-			if !c.floe {
-				to = f.asIceStorm()
-			}
-			st.group.linkTo(to)
+			st.group.linkTo(f.asIceStorm())
 			st.stream(0, 3000, 300, 0)
 			if f.wantAll(3000); f.peak != 1 || f.largest < c.least || f.largest > c.most {
 				t.Errorf("%+v: %d messages in flight, of up to %d bytes", c, f.peak, f.largest)

@@ -8,8 +8,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// link forwards events to a topic on another server, in twoway requests. A receiver that offers to keep their order gets
-// several at a time, as the connection's [line] permits. Any other gets one.
+// link forwards events to a topic on another server, in twoway requests. Another floe cluster offers to keep their order, and
+// gets several at a time, as the connection's [line] permits. An IceStorm gets one.
 type link struct {
 	sender
 	remoteLimit int // the other cluster's message size limit, or 0 if it is unknown
@@ -37,8 +37,7 @@ type link struct {
 	// inBatches counts the messages whose write has not ended. They may refer to the memory of their events.
 	inBatches int
 
-	offered     bool  // whether the last successful reply had an offer
-	pipelined   *conn // the connection of that reply, until a request fails
+	pipelined   *conn // the connection of the last offer, until a request fails
 	serialBytes int   // what the line would carry in serialTrip, by the last request
 
 	outage homeOutage // only resolve uses it

@@ -89,7 +89,7 @@ func (d *doubts) narrow(path linkPath, events []*delivery.Event) (linkPath, int)
 	return path, n
 }
 
-// savedDoubt is an element of a durable link's note. That note is a list, which v0.6.0 ignores.
+// savedDoubt is an element of a durable link's note.
 type savedDoubt struct {
 	Request requestID
 	Keys    []byte
@@ -140,7 +140,7 @@ func (s *link) recordDoubts() {
 }
 
 // NoteDoubts replaces the events that the receiver may already have with copies that name their request, for a hand-over.
-// The events have a path, and v0.6.0 ignores what follows it.
+// The name follows the path that the events already have.
 func (s *link) NoteDoubts(events []*delivery.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -164,12 +164,9 @@ func (s *link) settleDoubt(r *proto.Reply, offered int) (returned bool) {
 		return false
 	}
 	refusal, refused := errors.AsType[*proto.UnknownError](r.Err())
-	lacksRequest := refused && refusal.Text == linkkey.Gap
-	cannotTell := r.Status <= proto.StatusUserException // a receiver that makes no offer ignores the predecessor
-	if !lacksRequest && !cannotTell {
+	if !refused || refusal.Text != linkkey.Gap {
 		return false
 	}
-	s.offered = lacksRequest
 	s.doubts.missed = requestID{s.path.origin, s.requests[0].seq}
 	maps.DeleteFunc(s.doubts.sentIn, func(_ eventKey, id requestID) bool { return s.doubts.wasMissed(id) })
 	s.rewind()

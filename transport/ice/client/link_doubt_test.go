@@ -65,21 +65,39 @@ func TestUnansweredDurableEventsArriveOnceAfterRestartsAndHandOvers(t *testing.T
 }
 
 func TestDurableEventsAreSentAgainUnlessTheReceiverConfirmsThem(t *testing.T) {
-	for name, change := range map[string]func(*farNode){
-		"restarted": func(f *farNode) { f.dedupe = NewDedupe(0) },
-		"older":     func(f *farNode) { f.serial = true },
-	} {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		dir := t.TempDir()
+		st := f.inDoubt(dir)
+		answered := st.receiver().Delivered
+		f.with(func() {
+			f.dedupe = NewDedupe(0)
+			f.got = f.got[:answered]
+			f.silent = false
+		})
+		f.restartDurable(st, dir)
+		f.wantAll(50)
+	})
+}
+
+func TestLinkToAClusterThatMakesNoOfferWaitsForItsUpgrade(t *testing.T) {
+	for name, durable := range map[string]bool{"ordinary": false, "durable": true} {
 		overOcean(t, name, func(t *testing.T, f *farNode) {
-			dir := t.TempDir()
-			st := f.inDoubt(dir)
-			answered := st.receiver().Delivered
+			f.with(func() { f.serial = true })
+			st := f.sender(Config{}, t.TempDir())
+			if durable {
+				st.group.setPolicy(fsm.Policy{Durable: true})
+			}
+			st.stream(0, 1, 10, time.Second)
+			st.stream(1, 20, 10, time.Second)
+			time.Sleep(10 * time.Minute)
+
+			wantEqual(t, st.receiver().Queued, uint64(20))
+			wantEqual(t, st.receiver().LastError, errNoOffer.Error())
 			f.with(func() {
-				change(f)
-				f.got = f.got[:answered]
-				f.silent = false
+				wantEqual(t, len(f.got), 1)
+				f.serial = false
 			})
-			f.restartDurable(st, dir)
-			f.wantAll(50)
+			f.wantAll(20)
 		})
 	}
 }

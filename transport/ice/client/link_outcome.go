@@ -11,6 +11,10 @@ import (
 	"floe/transport/ice/proto"
 )
 
+// errNoOffer means that another floe cluster has replied without an offer. Such a reply does not prove that it has stored
+// the events.
+var errNoOffer = errors.New("the other cluster has a node older than v0.11.0, so events wait; upgrade all its nodes")
+
 // attempt is one message of a link. It occupies its line until the reply arrives, even if the link has given it up.
 type attempt struct {
 	link *link
@@ -59,13 +63,17 @@ func (s *link) handleReply(a *attempt, r *proto.Reply, offered int, b *delivery.
 		s.schedule(b)
 		return
 	}
-	accepted := r.Status <= proto.StatusUserException
+	executed := r.Status <= proto.StatusUserException
+	accepted := executed && (offered > 0 || s.origin == "")
 	switch {
 	case accepted:
 		s.learnFrom(a, offered)
 		s.missingSince = time.Time{}
 		s.probation = max(0, s.probation-1)
 		s.receiver.Done(s.popRequest())
+	case executed: // the receiver takes every repetition for a duplicate, so nothing more arrives until it is upgraded
+		s.requeue()
+		s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: errNoOffer})
 	case r.Status <= proto.StatusOperationNotExist:
 		s.handleNotExist(r)
 		return
@@ -85,9 +93,7 @@ func (s *link) handleReply(a *attempt, r *proto.Reply, offered int, b *delivery.
 func (s *link) learnFrom(a *attempt, offered int) {
 	trips := float64(serialTrip) / float64(max(time.Since(a.at), time.Microsecond))
 	s.serialBytes = int(min(float64(a.bytes)*trips, maxWindow))
-	s.offered = offered > 0 && s.origin != ""
-	s.pipelined = nil
-	if s.offered {
+	if s.origin != "" {
 		s.pipelined = a.conn
 		s.remoteLimit = offered
 	}
@@ -149,16 +155,13 @@ func (s *link) rewind() {
 	s.pipelined = nil
 }
 
-// requeue has the unanswered events sent again. For another floe cluster they keep their requests and numbers. Durable
-// events for an older floe do not, because it would acknowledge the duplicate of a request that it failed to store.
+// requeue has the unanswered events sent again. For another floe cluster they keep their requests and numbers.
 func (s *link) requeue() {
 	s.rewind()
-	if s.origin == "" || s.needsNewNumbers() {
+	if s.origin == "" {
 		s.returnFrom(0)
 	}
 }
-
-func (s *link) needsNewNumbers() bool { return s.receiver.Durable() && !s.offered }
 
 func (s *link) lost(c *conn, cause error) {
 	s.mu.Lock()
@@ -193,9 +196,6 @@ func (s *link) lost(c *conn, cause error) {
 // handleUnknownOutcome handles a connection that broke before the replies arrived. Another floe cluster detects
 // duplicates, so the events are resent. An IceStorm does not, so they are counted as dropped unless they are durable.
 func (s *link) handleUnknownOutcome(cause error) {
-	if s.needsNewNumbers() {
-		s.recordDoubts()
-	}
 	if s.origin != "" || s.receiver.Durable() {
 		s.requeue()
 	} else {

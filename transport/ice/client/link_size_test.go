@@ -24,15 +24,17 @@ func TestGrowingEventsAreSentUpToTheReceiversLimit(t *testing.T) {
 	})
 }
 
-func TestFullRequestLeavesRoomForItsHeaderAndContext(t *testing.T) {
+func TestFullRequestLeavesRoomForItsHeader(t *testing.T) {
 	overOcean(t, "", func(t *testing.T, f *farNode) {
 		const events = 3 * forwardEvents
 		ev := sized("e", 300)
+		limit := forwardEvents*(len(ev.Tail)+eventPrefix) + 20
 		f.with(func() {
 			f.serial = true
-			f.limit = forwardEvents*(len(ev.Tail)+eventPrefix) + 60
+			f.limit = limit
 		})
-		st := f.sender(Config{}, "")
+		st := newFixture(t, Config{LinkMessageSizeMax: limit}, delivery.Config{})
+		st.group.linkTo(f.asIceStorm())
 		for range events {
 			st.Topic("a").Publish(ev, nil)
 		}
@@ -46,16 +48,11 @@ func TestFullRequestLeavesRoomForItsHeaderAndContext(t *testing.T) {
 
 // A request may be repeated at a node whose limit was not raised.
 func TestRequestOfSmallEventsDoesNotUseARaisedLimit(t *testing.T) {
-	overOcean(t, "", func(t *testing.T, f *farNode) {
-		const raised = 8 << 20
-		f.with(func() {
-			f.serial = true
-			f.limit = raised
-		})
-		f.sender(Config{MessageSizeMax: raised}, "").stream(0, 800, 4096, 0)
-		f.wantAll(800)
-		if f.largest < proto.DefaultMaxSize/2 || f.largest > proto.DefaultMaxSize {
-			t.Errorf("the largest message had %d bytes", f.largest)
-		}
-	})
+	const raised = 8 << 20
+	s := &link{origin: "o", remoteLimit: raised}
+	s.client = clientFor(t, Config{MessageSizeMax: raised})
+	defer s.client.Close(expired())
+	if _, bytes := s.requestSize(turn{bytes: raised}, raised); bytes < proto.DefaultMaxSize/2 || bytes > proto.DefaultMaxSize {
+		t.Errorf("a request may have %d bytes", bytes)
+	}
 }
