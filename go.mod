@@ -3,6 +3,7 @@ module floe
 go 1.26.0
 
 require (
+	al.essio.dev/pkg/shellescape v1.6.1 // quotes names and paths in the commands that floe prints
 	github.com/KimMachineGun/automemlimit v1.0.2 // reads the cgroup memory limit, for the soft limit and the default of --queue-memory
 	github.com/anishathalye/porcupine v1.3.1 // tests: judges recorded histories for linearizability
 	github.com/dustin/go-humanize v1.1.0 // parses and prints sizes

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"syscall"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/internal/advice"
 	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/lifecycle"
@@ -170,8 +172,9 @@ func (e *OtherCluster) Error() string {
 	node := fmt.Sprintf("node %q, data directory %s: ", e.Node, e.Dir)
 	if lifecycle.RecoveredFrom(e.Ours, e.Theirs) {
 		return node + fmt.Sprintf("its cluster was recovered without it, as %s shows (group %s, this node is in %s); "+
-			"nothing was changed. To join that, %s, and start with --join %[1]s. %[5]s",
-			e.Address, e.Theirs, e.Ours, advice.MoveAside, advice.UndoRecovery("the old node with the newest state"))
+			"nothing was changed. To join that, %s, and start with --join %s. %s",
+			e.Address, e.Theirs, e.Ours, advice.MoveAside, shellescape.Quote(e.Address),
+			advice.UndoRecovery("the old node with the newest state"))
 	}
 	return node + fmt.Sprintf("belongs to cluster %s, but %s belongs to cluster %s; nothing was changed. "+
 		"Use --join with members of its own cluster; if those have started without their data, stop them all and bring it back. "+

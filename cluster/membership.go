@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/internal/advice"
 	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/lifecycle"
@@ -110,7 +112,7 @@ func (n *Node) checkMayJoin(state lifecycle.State, address string, other discove
 
 	self, _ := view.Member(n.ID())
 	reverse := fmt.Sprintf("To add that node to this cluster, run `floe join %s --addr ADDRESS` with that node's HTTP address",
-		cmp.Or(self.Address("peer"), "MEMBER"))
+		shellescape.Quote(cmp.Or(self.Address("peer"), "MEMBER")))
 	if other.Cluster == "" {
 		return refused(CodeOtherCluster, "node %s belongs to cluster %s, %s to no cluster; nothing was changed. %s",
 			n.ID(), cluster, address, reverse)
@@ -121,8 +123,8 @@ func (n *Node) checkMayJoin(state lifecycle.State, address string, other discove
 		remedy = "save its graph with `floe graph`, if it is still needed, and"
 	}
 	return refused(CodeOtherCluster, "node %s belongs to cluster %s, %s to cluster %s; nothing was changed. %s. "+
-		"To move node %[1]s to that cluster instead, %[6]s stop it; its data is in %s: %s, and start with --join %[3]s",
-		n.ID(), cluster, address, other.Cluster, reverse, remedy, n.cfg.DataDir, advice.MoveAside)
+		"To move node %[1]s to that cluster instead, %[6]s stop it; its data is in %s: %s, and start with --join %s",
+		n.ID(), cluster, address, other.Cluster, reverse, remedy, n.cfg.DataDir, advice.MoveAside, shellescape.Quote(address))
 }
 
 // UseJoinToken replaces Config.JoinToken for later join requests.

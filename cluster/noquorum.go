@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/internal/advice"
 	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/membership"
@@ -151,7 +153,7 @@ func (n *Node) adviseAfterMove(q *NoQuorum) string {
 		return ""
 	}
 	return fmt.Sprintf("but node %s has a new address: if the others run at new ones too, run `floe join MEMBER --addr %s` "+
-		"instead, with the peer address of one of them", n.ID(), cmp.Or(n.memberRecord().Address("http"), "ADDRESS"))
+		"instead, with the peer address of one of them", n.ID(), shellescape.Quote(cmp.Or(n.memberRecord().Address("http"), "ADDRESS")))
 }
 
 // reachesMajority reports whether a majority of the voters responds. On a busy link a hello may time out, so recent

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/finding"
 	"floe/cluster/internal/advice"
 	"floe/cluster/internal/lifecycle"
@@ -186,7 +188,7 @@ func (n *Node) errNoRaft() error {
 		return fmt.Errorf("node %s was removed from cluster %s, which was recovered without it, and may have changes that "+
 			"the recovered cluster lacks. floe join %s joins that cluster, and keeps this node's state in "+
 			"backup-before-join-TIME in its data directory. %s",
-			n.ID(), id.ClusterID, n.member.DisplacedBy(), advice.UndoRecovery("the old node with the newest state"))
+			n.ID(), id.ClusterID, shellescape.Quote(n.member.DisplacedBy()), advice.UndoRecovery("the old node with the newest state"))
 	case id.State == logstore.Removed:
 		return fmt.Errorf("node %s was removed from cluster %s; %s", n.ID(), id.ClusterID, remedy)
 	case id.State == logstore.New && len(n.cfg.Join) > 0:

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/scripts/suite/nemesis"
 	"floe/scripts/suite/scenario"
 	"floe/scripts/suite/schedule"
@@ -309,7 +311,7 @@ func usage(text, format string, args ...any) error {
 // command returns the command line that repeats the run.
 func (o options) command() string {
 	words := []string{"scripts/jepsen", "run"}
-	add := func(name string, value any) { words = append(words, "--"+name, shellQuote(fmt.Sprint(value))) }
+	add := func(name string, value any) { words = append(words, "--"+name, shellescape.Quote(fmt.Sprint(value))) }
 	if o.file != nil {
 		add("scenario", o.scenarioPath)
 	}
@@ -353,15 +355,6 @@ func (o options) command() string {
 		words = append(words, "--tls")
 	}
 	return strings.Join(words, " ")
-}
-
-var plainWord = regexp.MustCompile(`^[\w%+,./:=@-]+$`)
-
-func shellQuote(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 // arguments returns the command line with which the run re-executes inside a lab.

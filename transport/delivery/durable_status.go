@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/topics/subject"
@@ -175,9 +177,8 @@ func retryAdvice(v *fsm.View, topic string) string {
 			continue
 		}
 		advised := p
-		advised.Pattern = quoteForShell(p.Pattern)
 		advised.Retry = advisedRetry
-		command := "floe policy set " + advised.String()
+		command := policyCommand(advised)
 		switch {
 		case p.Retry > advisedRetry:
 			longer = append(longer, command)
@@ -196,15 +197,24 @@ func retryAdvice(v *fsm.View, topic string) string {
 	return ""
 }
 
-func quoteForShell(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+// policyCommand returns the shell command that sets a policy, with further flags.
+func policyCommand(p fsm.Policy, more ...string) string {
+	pattern := p.Pattern
+	p.Pattern = ""
+	flags := strings.Join(append([]string{p.String()}, more...), " ")
+
+	if strings.HasPrefix(pattern, "-") {
+		return "floe policy set " + flags + " -- " + shellescape.Quote(pattern)
+	}
+	return "floe policy set " + shellescape.Quote(pattern) + " " + flags
+}
 
 // ageAdvice returns the command that adds a maximum age to a topic's durable policy, and keeps its other settings.
 func ageAdvice(v *fsm.View, topic string) string {
 	for _, p := range v.Policies {
 		if p.Durable && subject.Matches(p.Pattern, subject.Append(nil, topic)) {
-			p.Pattern = quoteForShell(p.Pattern)
 			p.MaxAge = 0
-			return fmt.Sprintf(", raise --spool-bytes, or let old events expire: floe policy set %s --max-age DURATION", p)
+			return ", raise --spool-bytes, or let old events expire: " + policyCommand(p, "--max-age", "DURATION")
 		}
 	}
 	return ""

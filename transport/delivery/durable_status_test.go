@@ -14,13 +14,24 @@ func TestRetryAdviceNamesThePoliciesThatMustChange(t *testing.T) {
 	other := fsm.Policy{Pattern: "b", Durable: true, Retry: time.Minute}
 	for want, policies := range map[string][]fsm.Policy{
 		"; to shorten that: floe policy set '>' --durable --keep 1h --retry 5s": {unset, short, long},
-		": floe policy set 'a' --durable --retry 5s":                            {unset, other},
+		": floe policy set a --durable --retry 5s":                              {unset, other},
 		"": {unset, short},
 	} {
 		v := new(fsm.View)
 		v.Policies = policies
 		if got := retryAdvice(v, "a"); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestPolicyCommandKeepsThePatternOneArgument(t *testing.T) {
+	for pattern, want := range map[string]string{
+		"R&D.>": "floe policy set 'R&D.>' --durable --max-age DURATION",
+		"-a.*":  "floe policy set --durable --max-age DURATION -- '-a.*'",
+	} {
+		if got := policyCommand(fsm.Policy{Pattern: pattern, Durable: true}, "--max-age", "DURATION"); got != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }

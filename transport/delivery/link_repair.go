@@ -3,8 +3,9 @@ package delivery
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"al.essio.dev/pkg/shellescape"
 
 	"floe/topics"
 	"floe/transport/internal/icelink"
@@ -28,20 +29,11 @@ func moveAdvice(from string, l *topics.Link) string {
 		return ""
 	}
 	to := l.Remote.Identity.Category + "/" + topics.TopicName(l.Remote.Identity)
-	args := fmt.Sprintf("%s %s %d", shellWord(from), shellWord(to), l.Cost)
-	flags := "--replace --at " + quoteForShell(icelink.Template(l.Remote))
+	args := fmt.Sprintf("%s %s %d", shellescape.Quote(from), shellescape.Quote(to), l.Cost)
+	flags := "--replace --at " + shellescape.Quote(icelink.Template(l.Remote))
 	command := args + " " + flags
 	if strings.HasPrefix(from, "-") || strings.HasPrefix(to, "-") {
 		command = flags + " -- " + args
 	}
 	return "; if that server has moved, run `floe link " + command + "`, which keeps the backlog"
-}
-
-var plainWord = regexp.MustCompile(`^[\w.,:/-]+$`)
-
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return quoteForShell(text)
 }

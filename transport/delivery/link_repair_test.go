@@ -56,7 +56,7 @@ func TestEventInFlightAtAMoveIsNotBlamedOnARemoval(t *testing.T) {
 func TestIceLinkThatIsDownNamesTheCommandThatMovesIt(t *testing.T) {
 	for _, c := range []struct{ instance, cluster, want string }{
 		{instance: "Old", want: "floe link a Old/x -7 --replace --at 'tcp -h HOST -p PORT'"},
-		{instance: "-it's", want: `floe link --replace --at 'tcp -h HOST -p PORT' -- a '-it'\''s/x' -7`},
+		{instance: "-it's", want: `floe link --replace --at 'tcp -h HOST -p PORT' -- a '-it'"'"'s/x' -7`},
 		{instance: "west", cluster: "id"},
 	} {
 		virtual.Test(t, func(t *testing.T) {

@@ -26,6 +26,7 @@ import (
 	"sync"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
 	"golang.org/x/sync/singleflight"
 
 	"floe/fsm"
@@ -192,8 +193,12 @@ func (f *Federation) Discover(ctx context.Context, name string, addresses []stri
 func (f *Federation) Topic(ctx context.Context, cluster, topic string) (topics.Remote, error) {
 	peer, known := f.config.Group.View().Cluster(cluster)
 	if !known {
+		command := "floe clusters add "
+		if strings.HasPrefix(cluster, "-") {
+			command += "-- "
+		}
 		return topics.Remote{}, &fsm.Refusal{Kind: fsm.ErrNoCluster, Name: cluster,
-			Detail: "floe clusters add " + cluster + " HOST:PORT registers it"}
+			Detail: command + shellescape.Quote(cluster) + " HOST:PORT registers it"}
 	}
 	return f.TopicOf(ctx, peer, topic)
 }

@@ -253,7 +253,7 @@ func TestSuccessorIsReportedAndItsTopicsAreMatchedByName(t *testing.T) {
 func TestSuggestedCommandQuotesTheName(t *testing.T) {
 	west := (&world{t: t}).replica("W")
 	f := west.start("w1", plain)
-	for name, want := range map[string]string{"it's $x": `add 'it'\''s $x' HOST:PORT --replace`, "-x": "add --replace -- -x HOST:PORT"} {
+	for name, want := range map[string]string{"it's $x": `add 'it'"'"'s $x' HOST:PORT --replace`, "-x": "add --replace -- -x HOST:PORT"} {
 		west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: name, ID: "E"}})
 		if _, err := f.Topic(t.Context(), name, "b"); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("error = %v, want %s", err, want)

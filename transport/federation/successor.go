@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
+
+	"al.essio.dev/pkg/shellescape"
 
 	"floe/fsm"
 	"floe/topics"
@@ -93,18 +94,9 @@ func explainFailure(peer fsm.Peer, failed []error) error {
 
 func replaceCommand(name, addresses string) string {
 	if strings.HasPrefix(name, "-") {
-		return fmt.Sprintf("floe clusters add --replace -- %s %s", shellWord(name), shellWord(addresses))
+		return fmt.Sprintf("floe clusters add --replace -- %s %s", shellescape.Quote(name), shellescape.Quote(addresses))
 	}
-	return fmt.Sprintf("floe clusters add %s %s --replace", shellWord(name), shellWord(addresses))
-}
-
-var plainWord = regexp.MustCompile(`^[\w.,:-]+$`)
-
-func shellWord(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	return fmt.Sprintf("floe clusters add %s %s --replace", shellescape.Quote(name), shellescape.Quote(addresses))
 }
 
 // Problems lists the registered clusters whose addresses lead to another cluster, whether or not events wait for them.

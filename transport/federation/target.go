@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/fsm"
 	"floe/topics"
 )
@@ -84,7 +86,7 @@ func (f *Federation) repair(from topics.ID, to topics.Remote) string {
 func (f *Federation) linkCommand(from topics.ID, to topics.Remote) string {
 	g := f.config.Group.View().Graph
 	source, _ := g.Name(from)
-	words := []string{shellWord(source), shellWord(to.Identity.Category) + "/" + shellWord(topics.TopicName(to.Identity))}
+	words := []string{shellescape.Quote(source), shellescape.Quote(to.Identity.Category) + "/" + shellescape.Quote(topics.TopicName(to.Identity))}
 	if l := g.FindLink(source, to.Identity); l != nil && l.Cost != 0 {
 		words = append(words, fmt.Sprint(l.Cost))
 	}

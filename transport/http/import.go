@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/fsm"
 	"floe/routing/derive"
 	"floe/topics"
@@ -139,7 +141,7 @@ type importPlan struct {
 func (p *importPlan) compare(req *api.ImportIceStorm) error {
 	if own := p.view.Graph.Instance(); req.Instance != own {
 		return errorf(api.BadRequest, "the IceStorm's instance is %q, this cluster's is %q, and clients use that name: "+
-			"import into a cluster bootstrapped with --ice-instance %s", req.Instance, own, req.Instance)
+			"import into a cluster bootstrapped with --ice-instance %s", req.Instance, own, shellescape.Quote(req.Instance))
 	}
 	for _, name := range req.Topics {
 		if err := topics.CheckName(name); err != nil {

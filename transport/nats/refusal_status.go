@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/topics/access"
@@ -123,8 +125,8 @@ func (r restriction) describeDenied(who string) string {
 		state, next = "was refused", ", and let the client subscribe again"
 	}
 	return fmt.Sprintf("%s: the subscription to %s %s, because %s lacks the permission subscribe; "+
-		"stop the client, or repeat its grant with that permission (floe access grant %[4]s --subscribe PATTERN ...)%s",
-		who, what, state, r.principal, next)
+		"stop the client, or repeat its grant with that permission (floe access grant %s --subscribe PATTERN ...)%s",
+		who, what, state, r.principal, shellescape.Quote(r.principal), next)
 }
 
 // workerFinding describes the refusal of a worker for some topics, which have no other worker if the code is a problem.

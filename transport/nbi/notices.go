@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/finding"
 	"floe/routing/derive"
 	"floe/transport/internal/brief"
@@ -117,7 +119,7 @@ func (s *Sources) Findings() (all finding.List) {
 func keptFinding(manager string, kept []derive.Item) finding.Finding {
 	last := kept[len(kept)-1]
 	text := "what " + manager + " does not list keeps its routes while it is reachable, or until a call deletes it: " + describe(kept)
-	remedy := "remove what is obsolete by its name, as in floe routes forget '" + last.String() + "'"
+	remedy := "remove what is obsolete by its name, as in floe routes forget " + shellescape.Quote(last.String())
 	if last.Kind == derive.SubscriptionItem { // submgr lists no other kind
 		return finding.Finding{Code: finding.Advice,
 			Text: text + "; an xApp may have registered such an id itself, as for control answers, and then needs it; otherwise " + remedy}

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"syscall"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/datadir"
 )
 
@@ -116,5 +118,6 @@ func Explain(dir string, err error) error {
 		return err
 	}
 	return fmt.Errorf("%w: %s belongs to the user %s, and floe runs as %s. Keep the directory: run floe as its owner, "+
-		"or run chown -R %[4]s %q", err, path, userName(file.Uid), userName(self), dir)
+		"or run chown -R %s %s", err, path, userName(file.Uid), userName(self),
+		shellescape.Quote(userName(self)), shellescape.Quote(dir))
 }

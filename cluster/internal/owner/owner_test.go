@@ -49,7 +49,7 @@ func TestDeniedFileIsExplainedOnlyIfAnotherUserOwnsIt(t *testing.T) {
 		t.Errorf("in a directory of the same user: %v", err)
 	}
 	must(t, os.Chown(dir, other, other))
-	if text := Explain(dir, denied).Error(); !strings.Contains(text, dir+" belongs to the user 54321") || !strings.HasSuffix(text, `chown -R root "`+dir+`"`) {
+	if text := Explain(dir, denied).Error(); !strings.Contains(text, dir+" belongs to the user 54321") || !strings.HasSuffix(text, "chown -R root "+dir) {
 		t.Error(text)
 	}
 }

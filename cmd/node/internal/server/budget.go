@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"golang.org/x/sys/unix"
 
@@ -58,8 +59,8 @@ func (n *Node) withSpoolRemedy(err error) error {
 	if n.options.SpoolDir == "" || !errors.Is(err, os.ErrPermission) {
 		return err
 	}
-	return fmt.Errorf("%w; floe's user needs access to %s. If another user has run this node, run chown -R %d %q",
-		err, n.options.SpoolDir, os.Geteuid(), spoolUnder(n.options.SpoolDir, n.cluster.ID()))
+	return fmt.Errorf("%w; floe's user needs access to %s. If another user has run this node, run chown -R %d %s",
+		err, n.options.SpoolDir, os.Geteuid(), shellescape.Quote(spoolUnder(n.options.SpoolDir, n.cluster.ID())))
 }
 
 // restoreSpoolOwner gives root's files under --spool-dir to the node's usual user. The spool must be closed.

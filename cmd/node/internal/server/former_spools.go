@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/datadir"
 )
 
@@ -89,7 +91,7 @@ func (dirs formerSpools) problems() (problems []string) {
 	for _, dir := range dirs {
 		if holdsBacklogs(dir) {
 			problems = append(problems, fmt.Sprintf("backlogs in %s are not delivered, because --spool-dir has changed; "+
-				"run the node with --spool-dir %q until they have drained, or delete them", dir, filepath.Dir(dir)))
+				"run the node with --spool-dir %s until they have drained, or delete them", dir, shellescape.Quote(filepath.Dir(dir))))
 		}
 		if holdsFailedEvents(dir) {
 			problems = append(problems, fmt.Sprintf("failed events in %s are not listed, because --spool-dir has changed; "+

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/datadir"
 	"floe/cluster/logstore"
 	"floe/transport/delivery"
@@ -79,5 +81,5 @@ func (n *Node) joinProblems() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("this node has joined a cluster that lacks subscribers or links for which it had events; "+
-		"floe salvage %s extracts the durable ones; then delete that directory", dir)}
+		"floe salvage %s extracts the durable ones; then delete that directory", shellescape.Quote(dir))}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/topics/access"
@@ -118,7 +120,7 @@ func grantRemedy(v *fsm.View, principals []string) string {
 		how = ", or take the granted access away with floe access grant "
 	}
 	if len(principals) == 1 {
-		return how + principals[0]
+		return how + shellescape.Quote(principals[0])
 	}
 	return how + "for the " + nameSome("principal", principals)
 }

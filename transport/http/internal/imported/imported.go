@@ -13,9 +13,10 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
+
+	"al.essio.dev/pkg/shellescape"
 
 	"floe/fsm"
 	"floe/topics"
@@ -196,7 +197,7 @@ const maxNamed = 10
 func (k *Keeper) refusal(doubtful []subscriber) error {
 	text := fmt.Sprintf("this would remove %s that may be entitled to stay; nothing was changed", api.Plural(len(doubtful), "imported subscription"))
 	for _, s := range doubtful[:min(len(doubtful), maxNamed)] {
-		remove := fmt.Sprintf("floe unsubscribe %s %s", shellWord(s.topic), shellWord(s.proxy.Identity.String()))
+		remove := unsubscribeCommand(s.topic, s.proxy.Identity.String())
 		if addresses, complete := k.addresses(s.proxy); complete {
 			text += fmt.Sprintf(". floe cannot tell the certificate of %.200q: grant its address %s, or run %s", s.proxy.String(), addresses[0], remove)
 		} else {
@@ -206,12 +207,10 @@ func (k *Keeper) refusal(doubtful []subscriber) error {
 	return &api.Error{Kind: api.InUse, Message: text}
 }
 
-// shellWord quotes a word for a POSIX shell, if it needs that.
-func shellWord(word string) string {
-	if plainWord.MatchString(word) {
-		return word
+func unsubscribeCommand(topic, identity string) string {
+	args := []string{topic, identity}
+	if strings.HasPrefix(topic, "-") || strings.HasPrefix(identity, "-") {
+		args = []string{"--", topic, identity}
 	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return "floe unsubscribe " + shellescape.QuoteCommand(args)
 }
-
-var plainWord = regexp.MustCompile(`^[\w./:@-]+$`)

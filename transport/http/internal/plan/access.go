@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/http/api"
@@ -117,7 +119,7 @@ func (t Transition) defaultGain(tokens map[string]fsm.Role) api.Gain {
 // gainOf describes what a principal gains, or returns "". role is "" if it is unknown.
 func (t Transition) gainOf(who string, role fsm.Role) string {
 	was, is := Applying(t.Before.Grants, who, role), Applying(t.After.Grants, who, role)
-	remedy := "; floe access grant " + who + " takes all access away"
+	remedy := "; floe access grant " + shellescape.Quote(who) + " takes all access away"
 	switch {
 	case was == nil:
 		return ""

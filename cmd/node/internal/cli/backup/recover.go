@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
 	"github.com/spf13/pflag"
 
 	"floe/cluster"
@@ -107,7 +108,7 @@ func runRecover(ctx context.Context, s *command.Session, c *command.Call) error 
 			return
 		}
 		s.Linef("start the node as usual; new nodes join through it with an empty data directory and --join %s",
-			members[0].Address)
+			shellescape.Quote(members[0].Address))
 	})
 }
 

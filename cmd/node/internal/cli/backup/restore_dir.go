@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster"
 	"floe/cluster/datadir"
 	"floe/cmd/node/internal/cli/command"
@@ -160,10 +162,12 @@ func dirPreview(c *command.Call, dir string, r *cluster.Restore, content *fsm.Vi
 // printDurableEventsSetAside counts the events that floe salvage would find in the spools of a data directory.
 func printDurableEventsSetAside(s *command.Session, dir string) {
 	inData := filepath.Join(dir, datadir.Spool)
-	printDurableEvents(s, inData, "afterwards, floe salvage "+filepath.Join(dir, "backup-before-restore-TIME", datadir.Spool)+" recovers them")
+	setAside := filepath.Join(dir, "backup-before-restore-TIME", datadir.Spool)
+	printDurableEvents(s, inData, "afterwards, floe salvage "+shellescape.Quote(setAside)+" recovers them")
 	for _, spool := range server.SpoolsWithBacklogs(dir) {
 		if spool != inData {
-			printDurableEvents(s, spool, "after the node's next start with this spool, floe salvage "+spool+"-before-restore-TIME recovers them")
+			printDurableEvents(s, spool, "after the node's next start with this spool, floe salvage "+
+				shellescape.Quote(spool+"-before-restore-TIME")+" recovers them")
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -28,7 +30,7 @@ func (s *Session) SelectNode(ctx context.Context, command string, ids []string) 
 	switch listed := s.Config.Addresses; {
 	case len(ids) == 0 && len(listed) > 1: // with failover, the command could act on the wrong node
 		return Usagef("`%s' acts on one node, but --addr (or FLOE_ADDR) names %d: "+
-			"give a node id from floe members, or choose one, such as --addr %s", command, len(listed), listed[0])
+			"give a node id from floe members, or choose one, such as --addr %s", command, len(listed), shellescape.Quote(listed[0]))
 	case len(ids) == 0:
 		return nil
 	case ids[0] == "":

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
 	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/cli/console"
@@ -27,7 +28,7 @@ const (
 func flagsToConnect(flags *pflag.FlagSet) (text string) {
 	for _, name := range []string{"addr", "token-file", "tls-ca", "tls-cert", "tls-key"} {
 		if f := flags.Lookup(name); f.Changed || f.Value.String() != f.DefValue {
-			text += " --" + name + " " + console.ShellWord(f.Value.String())
+			text += " --" + name + " " + shellescape.Quote(f.Value.String())
 		}
 	}
 	return text
@@ -39,7 +40,7 @@ func (s *Session) PrintUndo(file string, revertTo uint64) {
 	if file != "" {
 		path, err := s.writeUndo([]byte(file))
 		if err == nil {
-			console.Fprintf(s.Err, "to undo: floe apply %s%s\n", console.ShellWord(path), s.connectionFlags)
+			console.Fprintf(s.Err, "to undo: floe apply %s%s\n", shellescape.Quote(path), s.connectionFlags)
 			return
 		}
 		s.Warn("warning", err)
@@ -58,7 +59,7 @@ func (s *Session) saveUndo(content []byte) error {
 	}
 	s.Meter.Stop()
 	console.Fprintf(s.Err, "saved what this change replaces, which revert cannot restore; to undo: floe apply %s%s\n",
-		console.ShellWord(path), s.connectionFlags)
+		shellescape.Quote(path), s.connectionFlags)
 	return nil
 }
 

@@ -21,9 +21,6 @@ func TestUserTextStaysText(t *testing.T) {
 		"line":         {LineText([]byte("a\tb")), "a\tb"},
 		"two lines":    {LineText([]byte("a\nb")), "hex:610a62"},
 		"not UTF-8":    {LineText([]byte{0xff}), "hex:ff"},
-		"plain word":   {ShellWord("/tmp/a.undo"), "/tmp/a.undo"},
-		"quoted word":  {ShellWord("it's $x"), `'it'\''s $x'`},
-		"empty word":   {ShellWord(""), "''"},
 	} {
 		if tt.got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, tt.got, tt.want)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
 	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/cli/command"
@@ -124,7 +125,7 @@ func runClients(ctx context.Context, s *command.Session, c *command.Call) error 
 		}
 	})
 	if list.Next != "" {
-		console.Fprintf(s.Err, "listed %d of %d clients; for more, add --after %s\n", len(all), list.Total, list.Next)
+		console.Fprintf(s.Err, "listed %d of %d clients; for more, add --after %s\n", len(all), list.Total, shellescape.Quote(list.Next))
 	}
 	return err
 }

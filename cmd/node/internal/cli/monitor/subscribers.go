@@ -8,11 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
-	"floe/transport/http/script"
 )
 
 // Without --all, floe subscribers names at most namedConnections NATS and HTTP subscribers for each of the first
@@ -129,7 +130,7 @@ func printByTopic(s *command.Session, requested []string, rows []subscriberRow, 
 			printFailure(s, row.Subscriber)
 		}
 		if n := unnamed[topic]; n > 0 {
-			console.Fprintf(aside, "\t%d more over NATS or HTTP; see floe clients --topic %s\n", n, script.QuoteTopic(topic))
+			console.Fprintf(aside, "\t%d more over NATS or HTTP; see floe clients --topic %s\n", n, shellescape.Quote(topic))
 		}
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
 	"github.com/spf13/pflag"
 
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/cli/command"
-	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/server"
 )
@@ -196,7 +196,7 @@ func printDev(s *command.Session, cluster *devCluster, avoided string) error {
 	}
 	last := cluster.nodes[len(cluster.nodes)-1]
 	s.Linef("\nWeb UI:\n  %s", blue("http://"+addresses[0]+"/"))
-	s.Linef("Use the cluster from another terminal:\n  %s", green("export FLOE_ADDR="+console.ShellWord(summary.Addr)))
+	s.Linef("Use the cluster from another terminal:\n  %s", green("export FLOE_ADDR="+shellescape.Quote(summary.Addr)))
 	s.Linef("Add a node:\n  %s", green(cluster.spare.commandLine()))
 	s.Linef("Kill %s and start it again:\n  %s\n  %s",
 		last.id, green(fmt.Sprintf("kill -9 %d", last.process.Pid)), green(last.commandLine()))

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cluster/datadir"
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/cli/command"
@@ -48,11 +50,7 @@ func (n *devNode) command(program string) []string { return append([]string{prog
 
 // commandLine returns the node's command for a shell, with the program as the user named it.
 func (n *devNode) commandLine() string {
-	words := n.command(os.Args[0])
-	for i := range words {
-		words[i] = console.ShellWord(words[i])
-	}
-	return strings.Join(words, " ")
+	return shellescape.QuoteCommand(n.command(os.Args[0]))
 }
 
 // start starts the node's process, and sends n to exits when it ends.

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
@@ -124,7 +125,7 @@ func announce(s *command.Session, given *pflag.FlagSet, plan *iceconfig.Plan, la
 			n.Log().Info("access", "note", note)
 		}
 		if launches[i].InPlace && plan.Files != "" && len(nodes) == 1 && st.Status != "" && !n.Info().HTTPS {
-			st.StatusByFile = "floe status --ice-config " + plan.Files
+			st.StatusByFile = "floe status --ice-config " + shellescape.Quote(plan.Files)
 		}
 		st.Warnings = slices.Concat(st.Warnings, ignoredKeyWarnings(given))
 		printStarted(s, st)

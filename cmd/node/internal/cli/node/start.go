@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
@@ -117,11 +118,11 @@ func startedOf(c server.Config, n server.Info) started {
 	st := started{Version: c.Version, Node: n.ID, Data: c.DataDir, Listeners: n.Listeners, Plain: n.Plain,
 		Warnings: n.Warnings, Notes: n.Notes, Stop: "Ctrl-C or SIGTERM"}
 	if n.HTTP != "" {
-		st.Status, st.Page = "floe status --addr "+n.HTTP, "http://"+n.HTTP+"/"
+		st.Status, st.Page = "floe status --addr "+shellescape.Quote(n.HTTP), "http://"+n.HTTP+"/"
 		if n.HTTPS {
 			st.Page = "https://" + n.HTTP + "/"
 			// floe status needs a role. The node's certificate has one, and is certain to exist on this host.
-			st.Status += " --tls-ca " + c.TLS.CA + " --tls-cert " + c.TLS.Cert + " --tls-key " + c.TLS.Key
+			st.Status += " " + shellescape.QuoteCommand([]string{"--tls-ca", c.TLS.CA, "--tls-cert", c.TLS.Cert, "--tls-key", c.TLS.Key})
 		}
 	}
 	return st

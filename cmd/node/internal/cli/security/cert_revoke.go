@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/topics/access"
@@ -35,7 +37,8 @@ func runCertRevoke(ctx context.Context, s *command.Session, c *command.Call) err
 	}
 	for _, other := range list.Certificates {
 		if other.Who == r.Who && other.ID != r.ID && !other.Revoked && other.Node == "" {
-			console.Fprintf(s.Err, "warning: %s also has the valid certificate %s; floe cert revoke %s withdraws all\n", r.Who, other.ID, r.Who)
+			console.Fprintf(s.Err, "warning: %s also has the valid certificate %s; floe cert revoke %s withdraws all\n",
+				r.Who, other.ID, shellescape.Quote(r.Who))
 		}
 	}
 	return nil
