@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	utf "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // streamLimit is far more than any configuration or route table needs. It ends the read of a device such as /dev/zero.
@@ -57,66 +58,39 @@ func Printable(text []byte) []byte {
 	}, string(text)))
 }
 
-// NewReader drops a byte order mark, converts UTF-16 that has one to UTF-8, and converts line endings to LF. If the
-// first line ends with LF, every CR is kept, as it may be part of a quoted name. NewReader blocks on the first byte of
-// r.
-func NewReader(r io.Reader) io.Reader { return &lineEnds{in: decode(r)} }
+// NewReader drops a byte order mark, converts UTF-16 that has one to UTF-8, and replaces CRLF and CR with LF. It blocks
+// on the first byte of r.
+func NewReader(r io.Reader) io.Reader { return &lineFeeds{in: decode(r)} }
 
 func startsMark(b byte) bool { return b == 0xef || b >= 0xfe }
 
 func decode(r io.Reader) io.Reader {
 	in := bufio.NewReader(r)
+	// BOMOverride waits for three bytes, and so would hold back a shorter first line.
 	if first, err := in.Peek(1); err != nil || !startsMark(first[0]) {
 		return in
 	}
-	head, _ := in.Peek(3) // returns fewer bytes if the text is shorter
-	switch mark := string(head); {
-	case mark == "\ufeff":
-		_, _ = in.Discard(len(mark)) // cannot fail: the bytes are buffered
-	case strings.HasPrefix(mark, "\xff\xfe"), strings.HasPrefix(mark, "\xfe\xff"):
-		return utf.UTF16(utf.LittleEndian, utf.ExpectBOM).NewDecoder().Reader(in)
-	}
-	return in
+	return transform.NewReader(in, utf.BOMOverride(transform.Nop))
 }
 
-type lineEnds struct {
-	in   io.Reader
-	end  byte // the byte that ended the first line, or 0 until then
-	last byte
-	// Lexer state within the first line, where a quoted CR or LF is not a line ending.
-	quoted, escaped, comment bool
+// lineFeeds replaces CRLF and CR with LF. It yields the LF at the CR, so that a line never waits for the next byte.
+type lineFeeds struct {
+	in      io.Reader
+	afterCR bool
 }
 
 // Read implements [io.Reader].
-func (l *lineEnds) Read(p []byte) (int, error) {
+func (l *lineFeeds) Read(p []byte) (int, error) {
 	n, err := l.in.Read(p)
 	out := p[:0]
 	for _, c := range p[:n] {
-		if l.end == 0 {
-			l.scanFirstLine(c)
-		}
 		switch {
-		case l.end == '\r' && c == '\r':
+		case c == '\r':
 			out = append(out, '\n')
-		case l.end != '\r' || c != '\n' || l.last != '\r':
+		case c != '\n' || !l.afterCR:
 			out = append(out, c)
 		}
-		l.last = c
+		l.afterCR = c == '\r'
 	}
 	return len(out), err
-}
-
-func (l *lineEnds) scanFirstLine(c byte) {
-	switch {
-	case l.escaped:
-		l.escaped = false
-	case l.quoted:
-		l.quoted, l.escaped = c != '"', c == '\\'
-	case c == '\r' || c == '\n':
-		l.end = c
-	case c == '#' || l.last == '/' && (c == '/' || c == '*'):
-		l.comment = true
-	case c == '"':
-		l.quoted = !l.comment
-	}
 }

@@ -10,20 +10,34 @@ import (
 )
 
 var normalized = map[string]string{
-	"":                                    "",
-	"\ufeffa\nb":                          "a\nb",
-	"a\r\n\r\nb\r\n":                      "a\n\nb\n",
-	"a\r\rb\r":                            "a\n\nb\n",
-	"# 19\" rack, S\xfcd\ra\r":            "# 19\" rack, S\xfcd\na\n",
-	"\xff\xfea\x00\r\x00\n\x00\xfc\x00":   "a\nü",
-	"\xfe\xff\x00a\x00\n":                 "a\n",
-	"create \"a\\\"\rb\"\nx \"c\r\nd\"\n": "create \"a\\\"\rb\"\nx \"c\r\nd\"\n",
+	"":                                  "",
+	"\ufeffa\nb":                        "a\nb",
+	"a\r\n\r\nb\r\n":                    "a\n\nb\n",
+	"a\r\rb\r":                          "a\n\nb\n",
+	"# 19\" rack, S\xfcd\ra\r":          "# 19\" rack, S\xfcd\na\n",
+	"\xff\xfea\x00\r\x00\n\x00\xfc\x00": "a\nü",
+	"\xfe\xff\x00a\x00\n":               "a\n",
+	"a\nb\r\nc\rd":                      "a\nb\nc\nd",
+	"\ufeffS\xfcd":                      "S\xfcd",
+	"\xff\xfe":                          "",
+	"\xef":                              "\xef",
 }
 
 func TestNormalizeConvertsEncodingAndLineEndings(t *testing.T) {
 	for text, want := range normalized {
 		if got := Normalize(text); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestReaderYieldsAShortFirstLineAtOnce(t *testing.T) {
+	for _, line := range []string{"a\n", "a\r"} {
+		rest := strings.NewReader("later")
+		buffer := make([]byte, 8)
+		n, err := NewReader(io.MultiReader(strings.NewReader(line), rest)).Read(buffer)
+		if err != nil || string(buffer[:n]) != "a\n" {
+			t.Errorf("%q: got %q, %v", line, buffer[:n], err)
 		}
 	}
 }
