@@ -52,21 +52,22 @@ func (p Policy) String() string {
 		text += " --durable"
 	}
 	if p.Keep != 0 {
-		text += " --keep " + durationText(p.Keep)
+		text += " --keep " + DurationText(p.Keep)
 	}
 	if p.Retry != 0 {
-		text += " --retry " + durationText(p.Retry)
+		text += " --retry " + DurationText(p.Retry)
 	}
 	if p.Receipts {
 		text += " --receipts"
 	}
 	if p.MaxAge != 0 {
-		text += " --max-age " + durationText(p.MaxAge)
+		text += " --max-age " + DurationText(p.MaxAge)
 	}
 	return strings.TrimPrefix(text, " ")
 }
 
-func durationText(d time.Duration) string {
+// DurationText formats a duration without trailing zero units: 1m instead of 1m0s. The digest of a policy contains it.
+func DurationText(d time.Duration) string {
 	return zeroUnits.Replace(d.String())
 }
 
@@ -89,7 +90,7 @@ func (p Policy) Check() error {
 	case !p.Durable && p.MaxAge == 0:
 		problem = "it needs --durable or --max-age"
 	case outOfRange(p.Keep) || outOfRange(p.Retry) || outOfRange(p.MaxAge):
-		problem = fmt.Sprintf("a duration must be from %v to %s", minPolicyTime, durationText(maxPolicyTime))
+		problem = fmt.Sprintf("a duration must be from %v to %s", minPolicyTime, DurationText(maxPolicyTime))
 	default:
 		return nil
 	}

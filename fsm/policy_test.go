@@ -130,3 +130,15 @@ func TestShortestAgeAppliesInAnyOrderAndARemovalKeepsOtherPolicies(t *testing.T)
 		t.Errorf("policy after the removal = %v", got)
 	}
 }
+
+func TestDurationTextOmitsZeroUnits(t *testing.T) {
+	for d, want := range map[time.Duration]string{time.Minute: "1m", 24 * time.Hour: "24h", 90 * time.Second: "1m30s", 5 * time.Second: "5s",
+		90 * time.Minute: "1h30m", time.Hour + 10*time.Second: "1h0m10s", 10 * time.Minute: "10m", 500 * time.Millisecond: "500ms", 0: "0s"} {
+		if got := fsm.DurationText(d); got != want {
+			t.Errorf("%v: got %s, want %s", d, got, want)
+		}
+		if back, err := time.ParseDuration(fsm.DurationText(d)); err != nil || back != d {
+			t.Errorf("%v comes back as %v, %v", d, back, err)
+		}
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"floe/fsm"
 	"floe/topics"
@@ -71,7 +70,7 @@ func (t Transition) policyWarnings() (all []string) {
 		was := before[is.Pattern]
 		if is.Durable && is.Keep < was.Keep {
 			all = append(all, fmt.Sprintf("this shortens --keep from %s to %s for %s; a subscriber that is absent for longer is "+
-				"removed with its events", durationText(was.Keep), durationText(is.Keep), is.Pattern))
+				"removed with its events", fsm.DurationText(was.Keep), fsm.DurationText(is.Keep), is.Pattern))
 		}
 		if is.Retry == 0 && was.Retry > 0 {
 			all = append(all, "this ends --retry for "+is.Pattern+"; an event is now dropped if an Ice subscriber throws an exception, "+
@@ -83,11 +82,6 @@ func (t Transition) policyWarnings() (all []string) {
 		}
 	}
 	return all
-}
-
-// durationText omits trailing units that are zero.
-func durationText(d time.Duration) string {
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
 }
 
 // EndsDurability reports whether a link of After leads from a durable topic to one that is known not to be durable.

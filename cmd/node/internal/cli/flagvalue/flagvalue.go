@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/pflag"
 
+	"floe/fsm"
 	"floe/transport/http/api"
 )
 
@@ -49,24 +50,12 @@ func Text(text string) *Checked {
 
 // Duration accepts a duration above zero. d is the default.
 func Duration(d time.Duration) *Checked {
-	return &Checked{Text: ShortDuration(d), Kind: "duration", Check: func(s string) (string, error) {
+	return &Checked{Text: fsm.DurationText(d), Kind: "duration", Check: func(s string) (string, error) {
 		if d, err := time.ParseDuration(s); err != nil || d <= 0 {
 			return "", fmt.Errorf("%q is not a duration above zero, such as 500ms, 5s or 2m%s", s, api.DurationHint(s))
 		}
 		return s, nil
 	}}
-}
-
-// ShortDuration formats a duration without trailing zero units: 1m instead of 1m0s.
-func ShortDuration(d time.Duration) string {
-	text := d.String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
-	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
 }
 
 // OffOrLonger accepts "off" or a duration of at least least.

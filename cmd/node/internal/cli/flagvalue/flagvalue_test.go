@@ -3,7 +3,6 @@ package flagvalue
 import (
 	"fmt"
 	"testing"
-	"time"
 )
 
 func TestAddressesGetDefaultPorts(t *testing.T) {
@@ -83,18 +82,6 @@ func TestParsePrefixesAcceptsRangesAndAddresses(t *testing.T) {
 	for _, bad := range []string{"10.0.0.0/33", "x", "10.0.0.0/8,", "10.0.0"} {
 		if _, err := ParsePrefixes(bad); err == nil {
 			t.Errorf("%q was accepted, want an error", bad)
-		}
-	}
-}
-
-func TestShortDurationOmitsZeroUnits(t *testing.T) {
-	for d, want := range map[time.Duration]string{time.Minute: "1m", 24 * time.Hour: "24h", 90 * time.Second: "1m30s", 5 * time.Second: "5s",
-		90 * time.Minute: "1h30m", time.Hour + 10*time.Second: "1h0m10s", 10 * time.Minute: "10m", 500 * time.Millisecond: "500ms", 0: "0s"} {
-		if got := ShortDuration(d); got != want {
-			t.Errorf("%v: got %s, want %s", d, got, want)
-		}
-		if back, err := time.ParseDuration(ShortDuration(d)); err != nil || back != d {
-			t.Errorf("%v comes back as %v, %v", d, back, err)
 		}
 	}
 }

@@ -208,5 +208,5 @@ func policyTime(seconds float64) string {
 	if seconds == 0 {
 		return "-"
 	}
-	return flagvalue.ShortDuration(time.Duration(math.Round(seconds * float64(time.Second))))
+	return fsm.DurationText(time.Duration(math.Round(seconds * float64(time.Second))))
 }

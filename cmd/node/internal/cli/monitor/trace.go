@@ -15,6 +15,7 @@ import (
 	"floe/cmd/node/internal/cli/event"
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/cli/rmr"
+	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -118,7 +119,7 @@ func needNext(c *command.Call) error {
 func waitFor(c *command.Call) (time.Duration, error) {
 	wait := c.Duration("for")
 	if wait > maxNextWait {
-		return 0, command.Usagef("--for %s is longer than %s", c.Text("for"), flagvalue.ShortDuration(maxNextWait))
+		return 0, command.Usagef("--for %s is longer than %s", c.Text("for"), fsm.DurationText(maxNextWait))
 	}
 	return wait, nil
 }
