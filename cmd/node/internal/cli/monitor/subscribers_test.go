@@ -21,3 +21,13 @@ func TestSubscribersShowsTheErrorOnStderrOnlyWhileDeliveriesFail(t *testing.T) {
 		}
 	}
 }
+
+func TestSubscribersQuotesTheTopicOfItsHintForAShell(t *testing.T) {
+	for topic, word := range map[string]string{"plain": "plain", "eu>orders": "'eu>orders'", "R&D": "'R&D'", "a $b": "'a $b'"} {
+		var out, errs strings.Builder
+		printByTopic(&command.Session{Process: command.Process{Out: &out, Err: &errs}}, nil, nil, map[string]int{topic: 1}, false)
+		if want := "floe clients --topic " + word + "\n"; !strings.HasSuffix(errs.String(), want) {
+			t.Errorf("stderr is %q, want it to end with %q", errs.String(), want)
+		}
+	}
+}
