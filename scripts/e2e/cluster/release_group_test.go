@@ -83,7 +83,6 @@ func TestGroupIsRefusedUntilAllNodesAreUpgraded(t *testing.T) {
 		}
 		c.expect(n1, declare, 1, "first upgrade or remove the nodes that run an older release: n3")
 	}
-	c.expect(n3, declare, 1, "upgrade all nodes first")
 
 	// No refusal closes the way back, even if all nodes are upgraded.
 	c.swap(n3, thisBuild)
@@ -110,7 +109,6 @@ func TestReceiptsAndPrefetchAreRefusedUntilAllNodesAreUpgraded(t *testing.T) {
 	c.expect(n1, "group add orders billing --prefetch 0", 0, "raises the cluster version to 10")
 	for _, command := range []string{prefetch, receipts} {
 		c.expect(n1, command, 1, "version 11; first upgrade or remove the nodes that run an older release: n3")
-		c.expect(n3, command, 1, "upgrade all nodes first")
 	}
 	c.wantVersion(fsm.Version10)
 

@@ -88,7 +88,7 @@ func (c *Client) RestoreReplacing(ctx context.Context, open func() io.Reader, si
 	return c.RestoreWith(ctx, open, size, RestoreOptions{Access: withAccess, Replace: true})
 }
 
-// RestoreOptions are the parameters of [Client.RestoreWith]. Nodes of v0.6.0 and older refuse Standby and Takeover.
+// RestoreOptions are the parameters of [Client.RestoreWith].
 type RestoreOptions struct {
 	// Access adds the backup's tokens and grants.
 	Access bool

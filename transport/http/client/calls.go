@@ -33,8 +33,7 @@ func (c *Client) Topics(ctx context.Context) ([]api.Topic, error) {
 	return get[[]api.Topic](ctx, c, "/v1/topics", nil)
 }
 
-// TopicsMatching returns the topics that match a pattern, sorted by name. Nodes of v0.6.0 and earlier respond with
-// [api.BadRequest].
+// TopicsMatching returns the topics that match a pattern, sorted by name.
 func (c *Client) TopicsMatching(ctx context.Context, pattern string) ([]api.Topic, error) {
 	return get[[]api.Topic](ctx, c, "/v1/topics", url.Values{"match": {pattern}})
 }
@@ -53,8 +52,7 @@ func (c *Client) Create(ctx context.Context, name string) (api.Topic, error) {
 }
 
 // CreateEach creates topics in order until one fails, in a single request. It returns an error or nil for each of the
-// first few names, at least one if there are any. The other topics were not created, and may be sent again. Nodes of
-// v0.3.0 and earlier respond with [api.NotFound].
+// first few names, at least one if there are any. The other topics were not created, and may be sent again.
 func (c *Client) CreateEach(ctx context.Context, names []string) []error {
 	size := 0
 	if end := slices.IndexFunc(names, func(name string) bool {

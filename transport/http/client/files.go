@@ -13,13 +13,12 @@ func (c *Client) Export(ctx context.Context) (api.Export, error) {
 	return get[api.Export](ctx, c, "/v1/export", nil)
 }
 
-// ApplyFiles validates files together, and then applies them. Nodes of v0.4.0 and earlier respond with [api.NotFound].
+// ApplyFiles validates files together, and then applies them.
 func (c *Client) ApplyFiles(ctx context.Context, a api.ApplyFiles) (api.Applied, error) {
 	return change[api.Applied](ctx, c, http.MethodPost, "/v1/apply/files", nil, a)
 }
 
-// ChangeLinks is like [Client.CreateEach] for links between local topics; see [api.LinkChanges]. Nodes of v0.4.0 and
-// earlier respond with [api.NotFound].
+// ChangeLinks is like [Client.CreateEach] for links between local topics; see [api.LinkChanges].
 func (c *Client) ChangeLinks(ctx context.Context, changes []api.Change) []error {
 	size := 0
 	for i, l := range changes {

@@ -59,7 +59,7 @@ func (c *Client) selectNode(ctx context.Context, r *rotation, empty request, use
 	ask := func(ctx context.Context, address string, empty request, deadline time.Time) (struct{}, error) {
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
-		return struct{}{}, c.sendBatch(ctx, address, empty)
+		return struct{}{}, c.send(ctx, address, empty, nil)
 	}
 	empty.avoid = c.avoided(empty)
 	_, err := firstResponse[struct{}]{client: c, ask: ask, use: use}.await(ctx, r, empty)
@@ -73,7 +73,7 @@ func (c *Client) publishBatch(ctx context.Context, r *rotation, rest func(from i
 	send := func(address string, _ request) error {
 		ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 		defer cancel()
-		err := c.sendBatch(ctx, address, rest(accepted))
+		err := c.send(ctx, address, rest(accepted), nil)
 		if refused, ok := errors.AsType[*api.Error](err); ok && refused.Line > 0 {
 			refused.Line = min(accepted+refused.Line, n) // counted from the start of the batch
 			accepted = max(0, refused.Line-1)
@@ -115,13 +115,4 @@ func (p *Publisher) request(payloads [][]byte) request {
 	batch := p.batch
 	batch.Payloads = payloads
 	return request{method: http.MethodPost, path: "/v1/events/batch", body: batch, change: len(payloads) > 0}
-}
-
-func (c *Client) sendBatch(ctx context.Context, address string, batch request) error {
-	err := c.send(ctx, address, batch, nil)
-	if refused := (*api.Error)(nil); errors.As(err, &refused) && refused.Kind == api.NotFound {
-		return &api.Error{Kind: api.NotBuilt, Elsewhere: true,
-			Message: address + " runs a version of floe that cannot publish batches of this kind: upgrade it"}
-	}
-	return err
 }

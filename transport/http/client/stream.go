@@ -269,9 +269,6 @@ func (s *Stream) Stop(ctx context.Context) error {
 	open := s.open
 	s.mu.Unlock()
 	key := open.header.Get("Floe-Stream")
-	if key == "" {
-		return errorf(api.NotBuilt, "%s runs an older release, which cannot stop a stream", open.address)
-	}
 	ctx, cancel := context.WithTimeout(ctx, s.client.config.Timeout)
 	defer cancel()
 	var stopped api.StoppedStream

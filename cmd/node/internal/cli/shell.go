@@ -69,9 +69,6 @@ type shell struct {
 	code     int  // exit code of the first error
 	timeout  bool // --timeout was given, so it also applies to slow commands
 	instance string
-	// olderNode is set once a node has turned out to lack the endpoint that creates several topics.
-	olderNode   bool
-	singleLinks bool // the node cannot change several links in one request
 }
 
 func newShell(s *command.Session, stop, timeout bool) *shell {

@@ -134,12 +134,10 @@ func (sh *shell) runLines(ctx context.Context, lines []scriptLine) []error {
 	var errs []error
 	if names := sh.createdNames(ctx, lines); len(names) > 1 {
 		errs = sh.session.Client.CreateEach(context.WithoutCancel(ctx), names)
-		sh.olderNode = command.IsOlderNode(errs[0])
 	} else if changes := sh.linkChanges(ctx, lines); len(changes) > 1 {
 		errs = sh.session.Client.ChangeLinks(context.WithoutCancel(ctx), changes)
-		sh.singleLinks = command.IsOlderNode(errs[0])
 	}
-	if errs == nil || command.IsOlderNode(errs[0]) {
+	if errs == nil {
 		return []error{sh.execute(ctx, lines[0].Command)}
 	}
 	for i, err := range errs {
@@ -152,7 +150,7 @@ func (sh *shell) runLines(ctx context.Context, lines []scriptLine) []error {
 
 // linkChanges returns the changes of the leading link and unlink lines, if they can share a request.
 func (sh *shell) linkChanges(ctx context.Context, lines []scriptLine) (changes []api.Change) {
-	if len(lines) < 2 || sh.singleLinks {
+	if len(lines) < 2 {
 		return nil
 	}
 	for _, line := range lines {
@@ -180,7 +178,7 @@ func (sh *shell) linkChanges(ctx context.Context, lines []scriptLine) (changes [
 // createdNames returns the topics of the leading lines that have the form "create TOPIC", if they can share a
 // request.
 func (sh *shell) createdNames(ctx context.Context, lines []scriptLine) (names []string) {
-	if len(lines) < 2 || sh.olderNode {
+	if len(lines) < 2 {
 		return nil
 	}
 	for _, line := range lines {

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -87,11 +86,7 @@ func ExportIceStorm(ctx context.Context, s *command.Session, c *command.Call) er
 }
 
 func exportRunning(ctx context.Context, s *command.Session, c *command.Call) (api.IceStormExport, error) {
-	export, err := s.Client.ExportIceStorm(ctx, c.Text("manager-at"), c.Text("publish-at"))
-	if command.IsOlderNode(err) {
-		err = errors.New("this node's release cannot export to IceStorm: upgrade it, or use another node")
-	}
-	return export, err
+	return s.Client.ExportIceStorm(ctx, c.Text("manager-at"), c.Text("publish-at"))
 }
 
 // exportStored makes the export without a node.

@@ -87,9 +87,6 @@ func runRestore(ctx context.Context, s *command.Session, c *command.Call) error 
 	default:
 		result.Restored, err = restoreIntoNew(ctx, s, c, file)
 	}
-	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.BadRequest && c.Bool("standby") {
-		return fmt.Errorf("%w; a node of v0.6.0 or older takes --standby only together with --data", err)
-	}
 	if err != nil || c.DryRun() {
 		return err
 	}
@@ -138,9 +135,6 @@ func restoreReplacing(ctx context.Context, s *command.Session, c *command.Call, 
 		current, err := currentState(ctx, s)
 		if err == nil {
 			planned, err = planRestore(ctx, s, c, file, true)
-		}
-		if errors.Is(err, errors.ErrUnsupported) {
-			err = command.ErrOlderNode
 		}
 		if err != nil {
 			return command.Preview{}, err

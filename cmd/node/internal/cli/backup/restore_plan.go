@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,18 +26,7 @@ func planRestore(ctx context.Context, s *command.Session, c *command.Call, file 
 		_, err := to.RestoreWith(ctx, file.open, int64(len(file.data)), options)
 		return err
 	}
-	plan, err := s.Client.Plan(restore)
-	refused, isRefusal := errors.AsType[*api.Error](err)
-	mayBeOlderNode := errors.Is(err, errors.ErrUnsupported) || isRefusal && refused.Kind == api.BadRequest
-	if !search || !mayBeOlderNode {
-		return plan, err
-	}
-	options.Takeover = false
-	plan, err = s.Client.Plan(restore)
-	if content, unreadable := file.state(); unreadable == nil { // without a verdict, any restore may take over
-		plan.Takeover = &api.Takeover{Apps: content.AppNames()}
-	}
-	return plan, err
+	return s.Client.Plan(restore)
 }
 
 // restoreAsPlanned restores into a running cluster. If the plan has found the original, a second search cannot overrule it.
@@ -59,7 +47,7 @@ func restoreIntoNew(ctx context.Context, s *command.Session, c *command.Call, fi
 	plan := func() (_ command.Preview, err error) {
 		isShown := s.Asks(c) || c.DryRun()
 		planned, err = planRestore(ctx, s, c, file, isShown)
-		if !isShown || errors.Is(err, errors.ErrUnsupported) { // a script gets the verdict of the restore itself
+		if !isShown { // a script gets the verdict of the restore itself
 			err = nil
 		}
 		return restorePreview(c, planned, command.AskIf(planned.NeedsConsent()), func(s *command.Session) {

@@ -10,15 +10,6 @@ import (
 	"floe/transport/http/api"
 )
 
-// ErrOlderNode reports that the node lacks an endpoint that the command needs.
-var ErrOlderNode = errors.New("the node runs an older release, which cannot do this; upgrade it, or name another with --addr")
-
-// IsOlderNode reports whether err means that the node lacks the endpoint.
-func IsOlderNode(err error) bool {
-	refused, ok := errors.AsType[*api.Error](err)
-	return ok && refused.Kind == api.NotFound
-}
-
 // IsNoNode reports whether err means that no connection to a node could be opened. It is false if something responded,
 // such as a node with an untrusted certificate.
 func IsNoNode(err error) bool {

@@ -14,20 +14,6 @@ import (
 
 // This file has the flows of the requests that a node can plan; see [client.Client.Plan].
 
-// PlanOf returns the plan of a request, and whether it needs consent.
-func (s *Session) PlanOf(c *Call, request func(*client.Client) error) (plan api.Plan, harmful bool, err error) {
-	plan, err = s.Client.Plan(request)
-	switch {
-	case !errors.Is(err, errors.ErrUnsupported):
-		return plan, plan.NeedsConsent(), err
-	case c.DryRun():
-		return plan, false, ErrOlderNode
-	case s.Asks(c):
-		plan.Warnings = []string{"the node runs an older release, which cannot tell whether this discards events or widens access"}
-	}
-	return plan, true, nil
-}
-
 // RemovalFlow removes named things, each with a request whose response reports what it has discarded.
 func (s *Session) RemovalFlow(c *Call, names []string, remove func(to *client.Client, name string) error) Flow {
 	refused := map[string]bool{} // the user has not seen a plan for these
@@ -40,9 +26,9 @@ func (s *Session) RemovalFlow(c *Call, names []string, remove func(to *client.Cl
 				return nil
 			}
 			planned[name] = true
-			plan, harmful, err := s.PlanOf(c, func(to *client.Client) error { return remove(to, name) })
+			plan, err := s.Client.Plan(func(to *client.Client) error { return remove(to, name) })
 			refused[name] = err != nil
-			asks = asks || harmful
+			asks = asks || plan.NeedsConsent()
 			plans = append(plans, plan)
 			return err
 		})
@@ -88,13 +74,13 @@ func joinPlans(plans []api.Plan) api.Plan {
 func (s *Session) RequestFlow(c *Call, request func(*client.Client) error, lines ...string) Flow {
 	var warnings []string
 	plan := func() (Preview, error) {
-		plan, harmful, err := s.PlanOf(c, request)
+		plan, err := s.Client.Plan(request)
 		failed, _ := errors.AsType[*api.Error](err)
 		if refused := failed != nil && failed.Kind.Exit() == api.ExitRefused; refused && !c.DryRun() && !s.Asks(c) {
 			return Preview{}, nil // the change gets the same refusal, and an audit line
 		}
 		warnings = plan.Warnings
-		return Preview{Value: plan, Consent: AskIf(harmful), Widens: plan.Refusal != "", Show: func(s *Session) {
+		return Preview{Value: plan, Consent: AskIf(plan.NeedsConsent()), Widens: plan.Refusal != "", Show: func(s *Session) {
 			s.PrintEach("%s", lines)
 			s.printPlan(plan)
 			s.WarnOfRefusal(c, plan.Refusal)

@@ -56,9 +56,6 @@ func withFailed(run func(context.Context, *command.Session, *command.Call, api.F
 			receiver = &c.Args[1]
 		}
 		list, err := s.Client.Failed(ctx, topic, receiver)
-		if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.NotFound {
-			return fmt.Errorf("the node runs an older release, which lacks floe failed: %w", err)
-		}
 		if err != nil {
 			return err
 		}

@@ -183,8 +183,8 @@ func TestSubShowsValuesAndRecordsLosses(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		io.WriteString(w, `{"subscribed":true}
 			{"missed":2}
-			{"missed":1,"event":{"topic":"A","operation":"set","data":"AAAA"}}
-			{"event":{"topic":"A","operation":"set","data":""}}
+			{"missed":1,"event":{"topic":"A","operation":"set","data":"AAAA","time":"2027-01-01T00:00:00Z"}}
+			{"event":{"topic":"A","operation":"set","data":"","time":"2027-01-01T00:00:00Z"}}
 			{"event":{"topic":"A","operation":"log","data":"aGk="}}
 			{"event":{"topic":"A","operation":"message","data":"AAAA"}}
 			{"gap":"why"}

@@ -103,9 +103,6 @@ func (p *eventPrinter) copyStream(stream *client.Stream) error {
 		if err != nil {
 			return err
 		}
-		if ev.Received != nil && ev.Received.Time.IsZero() { // from a node of an older release
-			ev.Received.Time = time.Now().UTC()
-		}
 		if err := p.printLine(ev); err != nil {
 			return err
 		}

@@ -58,13 +58,17 @@ func TestStoppedRecorderWritesWhatTheNodeHadAccepted(t *testing.T) {
 }
 
 func TestStoppedRecorderMarksAGapIfTheNodeCannotStopTheStream(t *testing.T) {
-	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/events/stop" {
+			http.Error(w, "failed", http.StatusInternalServerError)
+			return
+		}
 		fmt.Fprintln(w, `{"subscribed":true}`)
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
 	}))
-	defer older.Close()
-	if got := recordAndStop(t, older.URL, "A", func() {}); !strings.HasPrefix(got, `{"gap":"stopped without`) {
+	defer node.Close()
+	if got := recordAndStop(t, node.URL, "A", func() {}); !strings.HasPrefix(got, `{"gap":"stopped without`) {
 		t.Errorf("recorded %s", got)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/pflag"
 
@@ -89,9 +88,6 @@ func applyFiles(ctx context.Context, s *command.Session, c *command.Call, req ap
 	diff := c.Bool("diff")
 	req.AllowWidening = c.AllowsWidening()
 	applied, err := s.Client.ApplyFiles(ctx, req)
-	if command.IsOlderNode(err) {
-		applied, err = applyOnOlderNode(ctx, s, req)
-	}
 	if req.Check && !diff && command.IsNoNode(err) {
 		return checkOffline(s, req, err)
 	}
@@ -133,7 +129,7 @@ func planApply(ctx context.Context, s *command.Session, c *command.Call, req *ap
 	check := *req
 	check.Check = true
 	would, err := s.Client.ApplyFiles(ctx, check)
-	if err != nil && !command.IsOlderNode(err) {
+	if err != nil {
 		return command.Preview{}, err
 	}
 	plan := api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Gains: would.Gains, RaisesVersion: would.RaisesVersion}
@@ -176,11 +172,9 @@ func validText(files []api.File) string {
 // exitDrift is the exit code of --detailed-exit-code. It follows those of package api.
 const exitDrift = 7
 
-// reportDrift ends a diff that has changes. An older node sends no plan.
+// reportDrift ends a diff that has changes.
 func reportDrift(s *command.Session, c *command.Call, plan string) error {
-	if plan != "" {
-		console.Fprintf(s.Err, "to apply exactly this, replace --diff with --if-plan %s\n", plan)
-	}
+	console.Fprintf(s.Err, "to apply exactly this, replace --diff with --if-plan %s\n", plan)
 	if c.Bool("detailed-exit-code") {
 		return &command.ExitError{Code: exitDrift}
 	}
@@ -260,27 +254,6 @@ func isApplied(name string) bool {
 		return false
 	}
 	return !strings.HasPrefix(name, ".") && slices.Contains([]string{".txt", ".rt"}, strings.ToLower(filepath.Ext(name)))
-}
-
-// applyOnOlderNode applies a single graph script through the endpoint that all releases have.
-func applyOnOlderNode(ctx context.Context, s *command.Session, req api.ApplyFiles) (api.Applied, error) {
-	text := req.Files[0].Content()
-	if len(req.Files) > 1 || len(req.Only)+len(req.Match) > 0 || req.IfPlan != "" || script.IsRouteFile(text) {
-		return api.Applied{}, command.ErrOlderNode
-	}
-	commands, invalid := script.All(text) // the node reports an invalid script
-	notUTF8 := func(c script.Command) bool { return !utf8.ValidString(strings.Join(c.Texts(), " ")) }
-	if !slices.ContainsFunc(commands, notUTF8) {
-		text = strings.ToValidUTF8(text, "?") // the invalid bytes are only in comments
-	}
-	if req.Prune && !req.AllowEmpty && invalid == nil && len(commands) == 0 {
-		return api.Applied{}, fmt.Errorf("%s is empty or has only comments; nothing was changed, --allow-empty permits pruning",
-			req.Files[0].Name)
-	}
-	if req.Prune {
-		s.PrintWarnings([]string{"the node runs an older release, which lists no subscribers and makes no undo file"})
-	}
-	return s.Client.Apply(ctx, api.Apply{Script: text, Prune: req.Prune, Check: req.Check})
 }
 
 // checkOffline validates files without a cluster. unreachable is the reason why there is none.

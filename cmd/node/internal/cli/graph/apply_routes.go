@@ -17,11 +17,11 @@ func applyRouteFile(ctx context.Context, s *command.Session, path, text string) 
 		return rmr.WithRepairHint(s, path, text, err)
 	}
 	if len(diff.Removed) > 0 {
-		return replaceRoutes(ctx, s, path, text, diff)
+		return replaceRoutes(ctx, s, path, text)
 	}
 	loaded, err := s.Client.LoadRoutes(ctx, text, &diff.Version)
 	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.Changed {
-		return replaceRoutes(ctx, s, path, text, diff)
+		return replaceRoutes(ctx, s, path, text)
 	}
 	if err == nil {
 		rmr.NoteRouteDiff(s, diff)
@@ -29,24 +29,20 @@ func applyRouteFile(ctx context.Context, s *command.Session, path, text string) 
 	return rmr.PrintLoaded(s, path, loaded, err)
 }
 
-// replaceRoutes loads a route file through the endpoint that makes an undo file. It lists diff if the node, being of
-// v0.6.0 or older, reports no records.
-func replaceRoutes(ctx context.Context, s *command.Session, path, text string, diff api.RoutesDiff) error {
+// replaceRoutes loads a route file through the endpoint that makes an undo file.
+func replaceRoutes(ctx context.Context, s *command.Session, path, text string) error {
 	checked, err := s.Client.CheckRoutes(ctx, text) // an apply has the findings only as text
 	if err != nil {
 		return err
 	}
 	applied, err := s.Client.ApplyFiles(ctx, api.ApplyFiles{Files: []api.File{api.NewFile(path, text)}})
-	if err != nil && !command.IsOlderNode(err) {
+	if err != nil {
 		return err
 	}
-	if applied.Routes == nil { // the node lacks the endpoint, or another client has made the same change
+	if applied.Routes == nil { // another client has made the same change
 		return rmr.LoadRoutes(ctx, s, path, text, nil)
 	}
-	if len(applied.Removed)+len(applied.Added) > 0 {
-		diff = api.RoutesDiff{Removed: applied.Removed, Added: applied.Added}
-	}
-	rmr.NoteRouteDiff(s, diff)
+	rmr.NoteRouteDiff(s, api.RoutesDiff{Removed: applied.Removed, Added: applied.Added})
 	defer s.PrintUndo(applied.Undo, applied.RevertTo)
 	applied.Routes.Findings = checked.Findings
 	return rmr.PrintLoaded(s, path, *applied.Routes, nil)

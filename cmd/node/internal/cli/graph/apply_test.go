@@ -87,15 +87,11 @@ func TestExportedDirectoryDetectsDriftAndAppliesTheReviewedDiff(t *testing.T) {
 	floe(0, table, "apply", "--diff", "--exit-code", "-")
 }
 
-func TestLinkLinesShareRequestsAndScriptsWorkOnAnOlderNode(t *testing.T) {
+func TestLinkLinesShareRequests(t *testing.T) {
 	_, address := clitest.StartNode(t)
-	var older atomic.Bool
 	var requests atomic.Int32
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if older.Load() && (r.URL.Path == "/v1/links/batch" || r.URL.Path == "/v1/apply/files") {
-			r.URL.Path = "/v1/unknown"
-		}
 		if strings.HasPrefix(r.URL.Path, "/v1/links") {
 			requests.Add(1)
 		}
@@ -105,19 +101,15 @@ func TestLinkLinesShareRequestsAndScriptsWorkOnAnOlderNode(t *testing.T) {
 	floe := clitest.Runner(t, proxy.Listener.Addr().String(), t.TempDir())
 	script := strings.Repeat("link A B 1\nunlink A B\n", 25) +
 		"link A B 2\nlink A B 3\nlink A B 4 --replace\nlink A --to-messages 7\nunlink A rmr:7\nlink B A\n"
-	for _, old := range []bool{false, true} {
-		older.Store(old)
-		floe(0, "create A B", "apply", "--prune", "-")
-		_, errs := floe(1, script, "admin")
-		if want := "line 52: error: \"B\": link exists; --replace changes its cost\n"; errs != want || !old && requests.Load() > 28 {
-			t.Errorf("older %v: %d requests, stderr %q", old, requests.Load(), errs)
-		}
-		if links, _ := floe(0, "", "links"); links != "A to B with cost 4\nB to A with cost 0\n" {
-			t.Errorf("older %v: %s", old, links)
-		}
+	floe(0, "create A B", "apply", "--prune", "-")
+	_, errs := floe(1, script, "admin")
+	if want := "line 52: error: \"B\": link exists; --replace changes its cost\n"; errs != want || requests.Load() > 28 {
+		t.Errorf("%d requests, stderr %q", requests.Load(), errs)
 	}
-	floe(1, "create A", "apply", "--prune", "--only", "links", "-")
-	if _, errs := floe(1, "", "apply", "--prune", "-"); !strings.Contains(errs, "--allow-empty permits pruning") {
+	if links, _ := floe(0, "", "links"); links != "A to B with cost 4\nB to A with cost 0\n" {
+		t.Errorf("links: %s", links)
+	}
+	if _, errs := floe(1, "", "apply", "--prune", "-"); !strings.Contains(errs, "--allow-empty permits it") {
 		t.Errorf("stderr: %s", errs)
 	}
 }

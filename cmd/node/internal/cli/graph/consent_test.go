@@ -1,10 +1,6 @@
 package graph
 
 import (
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,16 +10,9 @@ import (
 	"floe/cmd/node/internal/cli/clitest"
 )
 
-func TestDiffChangesNothingOnAnyRelease(t *testing.T) {
+func TestDiffChangesNothing(t *testing.T) {
 	_, address := clitest.StartNode(t)
-	older := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(&url.URL{Scheme: "http", Host: address})
-		if r.In.Method != http.MethodGet {
-			r.Out.URL.Path = strings.Replace(r.Out.URL.Path, "/plan", "/unknown", 1)
-		}
-	}})
-	defer older.Close()
-	floe, floeOnOlder := clitest.Runner(t, address, t.TempDir()), clitest.Runner(t, older.Listener.Addr().String(), t.TempDir())
+	floe := clitest.Runner(t, address, t.TempDir())
 	const script = "create A B; link A B; link B A; policy set B --max-age 1h"
 	floe(0, script, "apply", "-")
 	for command, want := range map[string]string{
@@ -34,12 +23,11 @@ func TestDiffChangesNothingOnAnyRelease(t *testing.T) {
 		if out, _ := floe(0, "", args...); out != want {
 			t.Errorf("%s: %q", command, out)
 		}
-		floeOnOlder(1, "", args...)
 	}
 	floe(0, "unlink A B --diff\nunlink B A --diff\n", "admin")
 	drift := strings.Fields("apply --prune --diff --detailed-exit-code -")
 	floe(0, script, drift...)
-	floeOnOlder(0, "", "policy", "remove", "B")
+	floe(0, "", "policy", "remove", "B")
 	floe(exitDrift, script, drift...)
 	floe(1, "craete A", drift...)
 }

@@ -54,9 +54,6 @@ func graphParts(dir string) (names []string) {
 
 func exportFiles(ctx context.Context, s *command.Session, dir string) error {
 	export, err := s.Client.Export(ctx)
-	if command.IsOlderNode(err) {
-		return command.ErrOlderNode
-	}
 	if err != nil {
 		return err
 	}

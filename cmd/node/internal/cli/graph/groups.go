@@ -2,11 +2,9 @@ package graph
 
 import (
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -61,7 +59,7 @@ ordinary queue group, which gets each event at most once.`,
 }
 
 func runGroupAdd(ctx context.Context, s *command.Session, c *command.Call) error {
-	add := func(to *client.Client) error { return explainNoGroups(to.AddGroup(ctx, c.Args[0], c.Args[1])) }
+	add := func(to *client.Client) error { return to.AddGroup(ctx, c.Args[0], c.Args[1]) }
 	if !c.Flags.Changed("prefetch") {
 		return s.RunFlow(c, s.RequestFlow(c, add))
 	}
@@ -69,42 +67,21 @@ func runGroupAdd(ctx context.Context, s *command.Session, c *command.Call) error
 	if err := op.Check(); err != nil {
 		return command.Usagef("%v", err)
 	}
-	set := func(to *client.Client) error {
-		err := to.SetGroup(ctx, op.Topic, op.Name, op.Prefetch)
-		return explainNoGroups(explainUnknownFlag(err, "prefetch"))
-	}
+	set := func(to *client.Client) error { return to.SetGroup(ctx, op.Topic, op.Name, op.Prefetch) }
 	return s.RunFlow(c, s.RequestFlow(c, set))
 }
 
 func runGroupRemove(ctx context.Context, s *command.Session, c *command.Call) error {
 	remove := func(to *client.Client, name string) error {
-		return explainNoGroups(to.RemoveGroup(ctx, c.Args[0], name))
+		return to.RemoveGroup(ctx, c.Args[0], name)
 	}
 	return s.RunFlow(c, s.RemovalFlow(c, c.Args[1:], remove))
-}
-
-// explainNoGroups replaces the error of a node that lacks the endpoints for groups.
-func explainNoGroups(err error) error {
-	if e, ok := errors.AsType[*api.Error](err); ok && e.Kind == api.NotFound || errors.Is(err, errors.ErrUnsupported) {
-		return &api.Error{Kind: api.Version, Message: "the node runs an older release, which has no queue groups; upgrade all nodes first"}
-	}
-	return err
-}
-
-// explainUnknownFlag replaces the error of a node that lacks the JSON field for a flag of the same name. Such a node has no
-// error kind for that.
-func explainUnknownFlag(err error, name string) error {
-	e, ok := errors.AsType[*api.Error](err)
-	if !ok || e.Kind != api.BadRequest || !strings.Contains(e.Message, "unknown field "+strconv.Quote(name)) {
-		return err
-	}
-	return &api.Error{Kind: api.Version, Message: "the node runs an older release, which has no --" + name + "; upgrade all nodes first"}
 }
 
 func runGroupList(ctx context.Context, s *command.Session, c *command.Call) error {
 	all, err := s.Client.Groups(ctx, c.Args...)
 	if err != nil {
-		return explainNoGroups(err)
+		return err
 	}
 	for _, m := range all.Missing {
 		console.Fprintf(s.Err, "warning: the backlogs on node %s are not counted: %s\n", m.Node, m.Reason)

@@ -11,20 +11,9 @@ import (
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest"
-	"floe/transport/http/api"
 )
 
 const withGroup = "create orders; policy set orders --durable --retry 5s; group add orders billing"
-
-func TestOnlyAnOlderNodesRefusalOfTheFieldIsExplained(t *testing.T) {
-	older := &api.Error{Kind: api.BadRequest, Message: `invalid request body: unknown field "prefetch"; the body has name, topic`}
-	if got := explainUnknownFlag(older, "prefetch").Error(); !strings.Contains(got, "no --prefetch; upgrade all nodes first") {
-		t.Errorf("got %q", got)
-	}
-	if got := explainUnknownFlag(older, "receipts"); got != error(older) {
-		t.Errorf("the refusal of another field became %q", got)
-	}
-}
 
 func TestUndoFileKeepsGroupsDurable(t *testing.T) {
 	_, address := clitest.StartNode(t)

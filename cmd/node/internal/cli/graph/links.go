@@ -103,7 +103,7 @@ func withAddressHint(err error) error {
 		const hint = "; --replace changes this link's cost and address, and its backlog follows"
 		return &api.Error{Kind: refused.Kind, Message: refused.Message + hint}
 	}
-	return explainUnknownFlag(err, "at")
+	return err
 }
 
 // LinkRequest converts a call of floe link to its request.
@@ -234,7 +234,7 @@ func listIncoming(ctx context.Context, s *command.Session, topic string) error {
 // noteLinksFromClusters names the links from other clusters to a topic, or to any if it is "". It writes to stderr,
 // because scripts parse the lists of links and clusters.
 func noteLinksFromClusters(ctx context.Context, s *command.Session, topic string) {
-	all, _ := s.Client.IncomingLinks(ctx, topic) // v0.3.0 lacks the endpoint
+	all, _ := s.Client.IncomingLinks(ctx, topic) // the list itself does not depend on this note
 	for _, l := range all {
 		if l.Cluster != "" {
 			console.Fprintf(s.Err, "incoming: %s to %s with cost %d\n", l.From, l.To, l.Cost)

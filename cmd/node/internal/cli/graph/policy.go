@@ -3,7 +3,6 @@ package graph
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -120,7 +119,7 @@ func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) erro
 	var set api.Policy
 	request := func(to *client.Client) (err error) {
 		set, err = to.SetPolicy(ctx, http.PolicyToAPI(p))
-		return explainUnknownFlag(err, "receipts")
+		return err
 	}
 	if err := s.RunFlow(c, s.RequestFlow(c, request, policyDiff(old, p)...)); err != nil || c.DryRun() {
 		return err
@@ -139,10 +138,7 @@ func reportPolicy(ctx context.Context, s *command.Session, old, p fsm.Policy) {
 		change = "was " + old.String()
 	}
 	all, err := s.Client.TopicsMatching(ctx, p.Pattern)
-	if e, ok := errors.AsType[*api.Error](err); ok && e.Kind == api.BadRequest { // an older node
-		all, err = s.Client.Topics(ctx)
-	}
-	matching := countMatching(all, p.Pattern)
+	matching := len(all)
 	if err == nil { // the change is made either way
 		change += "; it matches " + api.Plural(matching, "topic")
 	}

@@ -3,7 +3,6 @@ package monitor
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -61,7 +60,7 @@ Ice subscriber has no connection of its own: use floe unsubscribe.`,
 				if err == nil {
 					s.Linef("%s", done.Message)
 				}
-				return explainOlderNode(err)
+				return err
 			}},
 	}
 }
@@ -104,7 +103,7 @@ func runClients(ctx context.Context, s *command.Session, c *command.Call) error 
 	}
 	list, err := listClients(ctx, s, q, limit)
 	if err != nil {
-		return explainOlderNode(err)
+		return err
 	}
 	all := list.Clients
 	if len(all) == 0 && len(list.Missing) > 0 && (q.ID != "" || q.Node != "") { // an empty list would be a guess
@@ -168,20 +167,6 @@ func warnMissing(s *command.Session, all []api.MissingNode) {
 
 func missingText(m api.MissingNode) string {
 	return fmt.Sprintf("the clients of node %s are missing: %s", m.Node, m.Reason)
-}
-
-// lacksEndpoint reports whether err comes from a node whose release does not have the requested endpoint.
-func lacksEndpoint(err error) bool {
-	e, ok := errors.AsType[*api.Error](err)
-	return ok && e.Kind == api.NotFound
-}
-
-func explainOlderNode(err error) error {
-	if lacksEndpoint(err) {
-		return &api.Error{Kind: api.NotBuilt,
-			Message: "the node at --addr runs an older version, which does not list clients: upgrade it, or use another"}
-	}
-	return err
 }
 
 func printClients(s *command.Session, all []api.Client) {

@@ -23,7 +23,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// printNodes prints one row per node. If the status has no node reports, as from older releases, it prints the members.
+// printNodes prints one row per node. If the status has no node reports, it prints the members.
 func printNodes(s *command.Session, st api.Status) {
 	if len(st.Nodes) == 0 {
 		member.PrintTable(s, st.Members, false)
@@ -111,7 +111,7 @@ func runStatus(ctx context.Context, s *command.Session, c *command.Call) error {
 	go func() { checked <- s.CheckOneCluster(ctx) }()
 	st, err := s.Client.Status(ctx)
 	if mixed := <-checked; mixed != nil {
-		hasAll := len(st.Findings) == len(st.Problems)+len(st.Warnings) // an older node sends only the texts
+		hasAll := len(st.Findings) == len(st.Problems)+len(st.Warnings) // a caller with a grant gets only the texts
 		st.Problems = slices.Insert(st.Problems, 0, mixed.Error())
 		if hasAll {
 			st.Findings = slices.Insert(st.Findings, 0, api.StatusFinding{Text: mixed.Error()})

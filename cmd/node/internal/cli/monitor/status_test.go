@@ -64,10 +64,10 @@ func TestStatusStartsWithItsVerdict(t *testing.T) {
 
 func TestFindingIsOneLineInAPipeAndEndsWithItsCodeIfItHasOne(t *testing.T) {
 	long := strings.Repeat("word ", 60) + "end"
-	st := api.Status{Problems: []string{long, "of an older node"}, Findings: []api.StatusFinding{{Code: "spool", Text: long}}}
+	st := api.Status{Problems: []string{long, "without a code"}, Findings: []api.StatusFinding{{Code: "spool", Text: long}}}
 	var out strings.Builder
 	printStatus(&command.Session{Process: command.Process{Out: &out}}, st, false)
-	if want := "\nproblems:\n  " + long + " [spool]\n  of an older node\n"; !strings.HasSuffix(out.String(), want) {
+	if want := "\nproblems:\n  " + long + " [spool]\n  without a code\n"; !strings.HasSuffix(out.String(), want) {
 		t.Errorf("got %q, want the end %q", out.String(), want)
 	}
 }

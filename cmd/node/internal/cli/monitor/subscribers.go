@@ -44,8 +44,8 @@ func RunSubscribers(ctx context.Context, s *command.Session, c *command.Call) er
 		connected, err := connectedSubscribers(ctx, s, c.Args, all, unnamed)
 		switch {
 		case err != nil && all:
-			return explainOlderNode(err)
-		case err != nil && !lacksEndpoint(err):
+			return err
+		case err != nil:
 			s.Warn("warning", fmt.Errorf("NATS and HTTP subscribers are missing: %w", err))
 		}
 		rows = append(rows, connected...)

@@ -54,7 +54,7 @@ func DescribeTopics(ctx context.Context, s *command.Session, names []string) err
 	}
 	withGroups, err := byName.addSubscribers(ctx, s, names)
 	if err != nil {
-		return explainOlderNode(err)
+		return err
 	}
 	if err := byName.addGroups(ctx, s, withGroups); err != nil {
 		return err

@@ -2,7 +2,6 @@ package rmr
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -13,7 +12,6 @@ import (
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/routing/derive"
-	"floe/transport/http/api"
 )
 
 var typeName = regexp.MustCompile(`^[A-Za-z]\w*$`)
@@ -42,7 +40,7 @@ func ResolveType(ctx context.Context, s *command.Session, c *command.Call, flag 
 	}
 	if s.Client != nil {
 		types, err := s.Client.MessageTypes(ctx)
-		if e, ok := errors.AsType[*api.Error](err); err != nil && (!ok || e.Kind != api.NotFound) { // an older node
+		if err != nil {
 			return err
 		}
 		for _, t := range types {

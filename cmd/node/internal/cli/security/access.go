@@ -236,7 +236,7 @@ func runAccessList(ctx context.Context, s *command.Session, _ *command.Call) err
 		return err
 	}
 	return s.Print(all, func() {
-		policy, _ := s.Client.AccessPolicy(ctx) // v0.4.0 lacks the endpoint
+		policy, _ := s.Client.AccessPolicy(ctx) // the grants are listed even without it
 		defer noteAccessPolicy(s, policy)
 		hint := "no grants: every principal may use all topics, within its role"
 		if policy.Default == "deny" {

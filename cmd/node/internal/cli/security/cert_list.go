@@ -13,9 +13,6 @@ import (
 // listCertificates returns the cluster's certificates, and warns if there may be more.
 func listCertificates(ctx context.Context, s *command.Session) (api.CertificateList, error) {
 	list, err := s.Client.Certificates(ctx)
-	if command.IsOlderNode(err) {
-		return list, command.ErrOlderNode
-	}
 	for _, node := range list.Missing {
 		console.Fprintf(s.Err, "warning: node %s did not list all its certificates, so there may be more\n", node)
 	}

@@ -3,7 +3,6 @@ package security
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,7 +25,7 @@ func runCertRevoke(ctx context.Context, s *command.Session, c *command.Call) err
 	if err != nil {
 		return err
 	}
-	list, _ := s.Client.Certificates(ctx) // an older node has no list, and the revocation needs none
+	list, _ := s.Client.Certificates(ctx) // the revocation needs no list
 	for _, known := range list.Certificates {
 		if known.ID == r.ID {
 			r.Who, r.Ends = known.Who, known.Ends
@@ -57,10 +56,6 @@ func revokeByName(ctx context.Context, s *command.Session, c *command.Call, name
 	known := slices.DeleteFunc(list.Certificates, func(k api.KnownCertificate) bool { return k.Who != who || k.Revoked })
 	asked := time.Now()
 	plan, err := s.Client.RevokeCertificate(ctx, api.Revocation{ID: who}, true)
-	if refused, ok := errors.AsType[*api.Error](err); ok && (refused.Kind == api.Version || refused.Kind == api.BadRequest) {
-		console.Fprintf(s.Err, "warning: below cluster version 8, only the certificates in floe cert list are revoked\n")
-		return revokeEach(ctx, s, c, who, known)
-	}
 	if err != nil {
 		return err
 	}
@@ -69,7 +64,7 @@ func revokeByName(ctx context.Context, s *command.Session, c *command.Call, name
 	for _, k := range known {
 		spared := slices.Contains(plan.Spared, k.ID)
 		switch {
-		case k.Node != "" && !spared: // v0.7.0 spares a certificate only if it is named after its node
+		case k.Node != "" && !spared: // a member must never lose its certificate
 			return fmt.Errorf("this would also revoke %s, which node %s uses; revoke the old certificate by its file, "+
 				"or by its id in floe cert list; nothing was changed", k.ID, k.Node)
 		case k.Node != "":
@@ -145,23 +140,6 @@ func announceRevocation(s *command.Session, c *command.Call, k api.KnownCertific
 	}
 }
 
-// revokeEach revokes certificates by their ids. One that is refused, such as the caller's own, does not save the others.
-func revokeEach(ctx context.Context, s *command.Session, c *command.Call, who string, all []api.KnownCertificate) error {
-	var flows []command.Flow
-	for _, known := range all {
-		if known.Node != "" {
-			console.Fprintf(s.Err, "warning: %s stays valid, because node %s uses it\n", known.ID, known.Node)
-			continue
-		}
-		announceRevocation(s, c, known)
-		flows = append(flows, revocationFlow(ctx, s, c, api.Revocation{ID: known.ID, Who: who, Ends: known.Ends}))
-	}
-	if len(flows) == 0 {
-		return fmt.Errorf("floe cert list has no certificate of %s that can be revoked; name one by its file", who)
-	}
-	return s.RunFlow(c, joinFlows(flows))
-}
-
 // revocationOf describes the certificate that an id or a file names.
 func revocationOf(arg string) (api.Revocation, error) {
 	if certs.ValidID(arg) {
@@ -188,40 +166,4 @@ func revocationFlow(ctx context.Context, s *command.Session, c *command.Call, r 
 	return accessFlow(s, c, revoke, endsAccess, func(changed api.GrantChanged) {
 		s.Linef("revoked the certificate %s", strings.TrimSuffix(r.ID+" of "+changed.Who, " of "))
 	})
-}
-
-// joinFlows returns one flow for several access flows. One that fails does not stop the others.
-func joinFlows(flows []command.Flow) command.Flow {
-	errs := make([]error, len(flows))
-	plan := func() (all command.Preview, _ error) {
-		var previews []command.Preview
-		for i, f := range flows {
-			var p command.Preview
-			if p, errs[i] = f.Plan(); errs[i] == nil {
-				previews = append(previews, p)
-				all.Consent = max(all.Consent, p.Consent)
-			}
-		}
-		all.Show = func(s *command.Session) {
-			for _, p := range previews {
-				p.Show(s)
-			}
-		}
-		all.Report = func() error {
-			for _, p := range previews {
-				errs = append(errs, p.Report())
-			}
-			return errors.Join(errs...)
-		}
-		return all, nil
-	}
-	commit := func(shown bool) error {
-		for i, f := range flows {
-			if errs[i] == nil {
-				errs[i] = f.Commit(shown)
-			}
-		}
-		return errors.Join(errs...)
-	}
-	return command.Flow{Plan: plan, Commit: commit}
 }

@@ -80,7 +80,7 @@ func TestReplacedCertificatesAreListedAndRevoked(t *testing.T) {
 }
 
 func TestNameIsNotRevokedIfTheServerWouldNotSpareAMember(t *testing.T) {
-	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch {
 		case r.Method == http.MethodGet:
@@ -91,8 +91,8 @@ func TestNameIsNotRevokedIfTheServerWouldNotSpareAMember(t *testing.T) {
 			t.Error("the name was revoked")
 		}
 	}))
-	defer older.Close()
-	_, errs := clitest.Runner(t, older.Listener.Addr().String(), t.TempDir())(1, "", "cert", "revoke", "cert:my plant")
+	defer node.Close()
+	_, errs := clitest.Runner(t, node.Listener.Addr().String(), t.TempDir())(1, "", "cert", "revoke", "cert:my plant")
 	if !strings.Contains(errs, "would also revoke a, which node n1 uses") || strings.Contains(errs, "stays valid") {
 		t.Error(errs)
 	}

@@ -80,7 +80,7 @@ func addTokenOutFlag(f *pflag.FlagSet) {
 func tokenPreview(ctx context.Context, s *command.Session, c *command.Call, req api.NewToken) (p command.Preview, err error) {
 	if !command.UsesDataDir(c.Flags) {
 		var plan api.Plan
-		plan, _, err = s.PlanOf(c, func(to *client.Client) error {
+		plan, err = s.Client.Plan(func(to *client.Client) error {
 			_, err := to.AddToken(ctx, req)
 			return err
 		})
