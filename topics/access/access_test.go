@@ -1,7 +1,6 @@
 package access
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -166,24 +165,4 @@ func TestDecisionsAgreeWithSubjectIndex(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestMemoFollowsTableClientAndTopic(t *testing.T) {
-	open := table(t, Grant{Who: "token:a", Publish: []string{"x"}}, Grant{Who: "token:b"})
-	closed, _ := open.With(Grant{Who: "token:a"})
-	var m Memo
-	for i, step := range []struct {
-		table      *Table
-		who, topic string
-		want       bool
-	}{
-		{open, "token:a", "", false}, {open, "token:a", "x", true}, {open, "token:a", "y", false},
-		{open, "token:a", "x", true}, {open, "token:b", "x", false}, {open, "token:a", "x", true},
-		{closed, "token:a", "x", false}, {closed, "token:a", "x", false}, {nil, "token:a", "x", true},
-	} {
-		err := m.CheckPublish(step.table, Client{Name: step.who}, step.topic)
-		if errors.As(err, new(*Denial)) == step.want {
-			t.Errorf("step %d: %v", i, err)
-		}
-	}
 }

@@ -292,28 +292,3 @@ func (t *Table) Reachable(ranges []netip.Prefix, a Action, skip func(netip.Prefi
 	slices.Sort(principals)
 	return slices.Compact(principals)
 }
-
-// Memo remembers the latest decision for one connection, so that a stream of events costs a few comparisons each,
-// however many grants there are. The zero value is ready for use. It is not safe for concurrent use.
-//
-// Deprecated: use [Table.For] and [Permissions.Check].
-type Memo struct {
-	table       *Table
-	client      Client
-	permissions *Permissions
-	topic       string
-	permitted   bool // the client may publish on topic
-}
-
-// CheckPublish returns a *[Denial] unless the client may publish on the topic.
-func (m *Memo) CheckPublish(t *Table, c Client, topic string) error {
-	if t != m.table || c != m.client {
-		*m = Memo{table: t, client: c, permissions: t.For(c)}
-	}
-	if m.permitted && topic == m.topic {
-		return nil
-	}
-	err := m.permissions.Check(Publish, topic)
-	m.topic, m.permitted = topic, err == nil
-	return err
-}

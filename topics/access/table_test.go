@@ -102,11 +102,3 @@ func TestDifferentTablesHaveDifferentDigests(t *testing.T) {
 		seen[grants.Digest()] = i
 	}
 }
-
-func TestMemoDoesNotDecideTwice(t *testing.T) {
-	var m Memo
-	grants, c := table(t, Grant{Who: "token:a", Publish: []string{"x"}}), Client{Name: "token:a"}
-	same(t, "at first", m.CheckPublish(grants, c, "x"), "<nil>")
-	grants.Of(c.Name).grant.Publish = nil
-	same(t, "again", m.CheckPublish(grants, c, "x"), "<nil>")
-}

@@ -2,7 +2,6 @@ package certs
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -17,8 +16,8 @@ func OpenIce(files Files, log hclog.Logger) (*Source, error) {
 }
 
 // IceServer returns the TLS configuration of an Ice listener. If ask is set, it requests an optional client
-// certificate, and rejects one from an unknown CA. Otherwise a source with a CA requests one but accepts any, which
-// the caller can check with [Source.VerifyClient]. The source must have a certificate and, if ask is set, a CA.
+// certificate, and rejects one from an unknown CA. Otherwise a source with a CA requests one but accepts any.
+// The source must have a certificate and, if ask is set, a CA.
 func (s *Source) IceServer(ask bool) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
@@ -61,11 +60,6 @@ func (s *Source) IceServerForNamed(ask bool, remedy string) *tls.Config {
 		return config, nil
 	}
 	return outer
-}
-
-// VerifyClient returns an error unless chain is a client certificate from one of the source's own CAs.
-func (s *Source) VerifyClient(chain []*x509.Certificate) error {
-	return s.current.Load().verify(chain, x509.ExtKeyUsageClientAuth)
 }
 
 // IceClient returns the TLS configuration for calling Ice applications, based on the current files. The server's

@@ -50,10 +50,6 @@ type Owner struct {
 	// Changed is called without the lock after the budget has read events back from the spool or dropped some. It must
 	// not block.
 	Changed func()
-	// Dropped, if set, is called under the lock with the tag of each waiting event that is dropped from memory.
-	//
-	// Deprecated: use DroppedEntry.
-	Dropped func(tag uint64)
 	// DroppedEntry, if set, is called under the lock with each waiting event or bundle that is dropped from memory, and its tag.
 	DroppedEntry func(ev *Event, tag uint64)
 

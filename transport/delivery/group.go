@@ -106,16 +106,6 @@ func (r *Receiver) foundWorker() {
 	}
 }
 
-// SetAside is like [Receiver.TrySetAside] for one event, but rejects it if it cannot be written.
-//
-// Deprecated: use TrySetAside, which keeps such an event.
-func (r *Receiver) SetAside(ev *Event, cause error) {
-	err := r.TrySetAside([]Refusal{{ev, cause}})
-	if err != nil {
-		r.Reject(Failure{Unreachable, fmt.Errorf("%v: %w", err, cause)}, ev)
-	}
-}
-
 // Refusal is an event that is to be set aside, and the reason.
 type Refusal struct {
 	Event *Event

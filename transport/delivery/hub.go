@@ -193,9 +193,6 @@ func (h *Hub) NewEvent(tail []byte) (*Event, error) {
 // the topic exists.
 func (h *Hub) Topic(name string) *Topic { return h.handle(h.group.View().Graph.Topic(name)) }
 
-// TopicByID returns the topic with that id, or nil if it does not exist.
-func (h *Hub) TopicByID(id topics.ID) *Topic { return h.handle(h.group.View().Graph.ByID(id)) }
-
 func (h *Hub) handle(t *topics.Topic) *Topic {
 	if t == nil {
 		return nil

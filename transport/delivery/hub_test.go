@@ -176,7 +176,7 @@ func TestHubFollowsSubscriptionChanges(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
 	h := start(t, Config{Group: g, Opener: o})
-	if h.Topic("b") != nil || h.TopicByID(999) != nil {
+	if h.Topic("b") != nil {
 		t.Error("lookup of an unknown topic succeeded")
 	}
 	a := h.Topic("a")

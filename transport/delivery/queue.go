@@ -83,7 +83,7 @@ func (q *Queue) attach(log *backlog.Log) {
 
 // itemize makes the cursor list dropped events while the owner or a trace wants to know them.
 func (q *Queue) itemize() {
-	q.cursor.Itemize(q.owner.Dropped != nil || q.owner.DroppedEntry != nil || q.followed != nil)
+	q.cursor.Itemize(q.owner.DroppedEntry != nil || q.followed != nil)
 }
 
 // read returns the cursor's state, after passing on the events that were dropped for lack of space.
@@ -98,9 +98,6 @@ func (q *Queue) readAfter(reason Reason) backlog.State {
 			q.markExpired((*Event)(e.Event))
 		}
 		q.markDropped((*Event)(e.Event), reason)
-		for n := e.Event.Count(); n > 0 && q.owner.Dropped != nil; n-- {
-			q.owner.Dropped(e.Tag)
-		}
 		if q.owner.DroppedEntry != nil {
 			q.owner.DroppedEntry((*Event)(e.Event), e.Tag)
 		}

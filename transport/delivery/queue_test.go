@@ -10,28 +10,19 @@ import (
 // sized returns an event that counts as n bytes in a queue.
 func sized(n int) *Event { return &Event{Tail: make([]byte, n-eventOverhead)} }
 
-func TestOwnerLearnsOfEachDroppedEventOrOfItsBundle(t *testing.T) {
+func TestOwnerLearnsOfADroppedBundleOnce(t *testing.T) {
 	var tags []uint64
-	for name, test := range map[string]struct {
-		owner Owner
-		want  []uint64
-	}{
-		"Dropped": {Owner{Dropped: func(tag uint64) { tags = append(tags, tag) }}, []uint64{7, 7}},
-		"DroppedEntry": {Owner{DroppedEntry: func(ev *Event, tag uint64) {
-			tags = append(tags, tag*100+uint64(ev.Count()))
-		}}, []uint64{702}},
-	} {
-		tags = nil
-		q := NewBudget(BudgetConfig{}).NewQueue(Limits{Events: 3}, test.owner)
-		for _, tag := range []uint64{7, 8} {
-			bundle := BorrowBundle(2, 1)
-			q.OfferTagged(bundle, 0, tag)
-			bundle.Release()
-		}
-		if !slices.Equal(tags, test.want) {
-			t.Errorf("%s got %v, want %v", name, tags, test.want)
-		}
-		q.Close(Removed)
+	owner := Owner{DroppedEntry: func(ev *Event, tag uint64) { tags = append(tags, tag*100+uint64(ev.Count())) }}
+	q := NewBudget(BudgetConfig{}).NewQueue(Limits{Events: 3}, owner)
+	defer q.Close(Removed)
+
+	for _, tag := range []uint64{7, 8} {
+		bundle := BorrowBundle(2, 1)
+		q.OfferTagged(bundle, 0, tag)
+		bundle.Release()
+	}
+	if want := []uint64{702}; !slices.Equal(tags, want) {
+		t.Errorf("got %v, want %v", tags, want)
 	}
 }
 

@@ -67,13 +67,8 @@ type ScriptSummary struct {
 	Warnings []string
 }
 
-// CheckScript validates a graph script as far as that is possible without a cluster. It returns the errors that
-// POST /v1/apply would.
-func CheckScript(text string) (ScriptSummary, error) {
-	return CheckFiles(api.ApplyFiles{Files: []api.File{{Name: "the script", Text: text}}})
-}
-
-// CheckFiles is like [CheckScript] for POST /v1/apply/files.
+// CheckFiles validates files as far as that is possible without a cluster. It returns the errors that
+// POST /v1/apply/files would.
 func CheckFiles(req api.ApplyFiles) (ScriptSummary, error) {
 	summary, err := apply.Check(req, wireError)
 	return ScriptSummary(summary), err

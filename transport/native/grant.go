@@ -110,30 +110,3 @@ func (s *subscription) announced(yield func(pattern) bool) {
 		}
 	}
 }
-
-// CheckPublish returns the error of [Client.Destination], and makes Publish apply its result from now on.
-//
-// Deprecated: use Destination.
-func (c *Client) CheckPublish(name []byte) error {
-	c.translates = true
-	_, err := c.Destination(name)
-	return err
-}
-
-// Expect returns the error of [Client.ReplySubject], and makes Publish apply its result from now on.
-//
-// Deprecated: use ReplySubject.
-func (c *Client) Expect(reply []byte) error {
-	c.translates = true
-	_, err := c.ReplySubject(reply)
-	return err
-}
-
-// translate does for the callers of CheckPublish and Expect what other callers do themselves.
-func (c *Client) translate(name []byte, m *Msg) []byte {
-	if reply, err := c.ReplySubject(m.Reply); err == nil {
-		m.Reply = reply
-	}
-	_, name = cutTag(name, signedPrefix)
-	return name
-}

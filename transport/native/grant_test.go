@@ -303,19 +303,6 @@ func TestResponderMayAnswerOnlyWhatItWasAsked(t *testing.T) {
 	})
 }
 
-func TestDeprecatedChecksStillCompleteAnExchange(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		n := newNet(t, newGroup(t)).start("n1")
-		asker, service := limited(t, n, "me", "svc|", "_INBOX.x"), limited(t, n, "service", "|svc", "svc")
-		same(t, "Expect", []bool{asker.Expect([]byte("_INBOX.x")) == nil, asker.Expect([]byte("x")) == nil}, "[true false]")
-		reply := asker.ask(service, "_INBOX.x")
-		same(t, "CheckPublish", []bool{service.CheckPublish(reply) == nil, service.CheckPublish([]byte("x")) == nil}, "[true false]")
-		service.send(string(reply), "answer")
-		asker.expect("0 _INBOX.x answer")
-		same(t, "Publish itself denies nothing", brief(asker.ask(service, "x"), nil), "R:x")
-	})
-}
-
 func TestFollowerReceivesOnlyEventsWithinItsCurrentGrant(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := newGroup(t)

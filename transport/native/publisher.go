@@ -12,9 +12,8 @@ import (
 // publisher is the publishing side of a [Client]. Subscribers by subject receive its messages unchanged. A message is
 // converted to an Ice event only if its topic has other kinds of receivers.
 type publisher struct {
-	router     router
-	converter  converter
-	translates bool // see Client.CheckPublish
+	router    router
+	converter converter
 
 	// The subject of the latest messages and the cached result of looking it up.
 	subject   []byte
@@ -30,9 +29,6 @@ type publisher struct {
 // Publish publishes a message, whose bytes must stay unchanged until Commit. It returns false if the message has a
 // reply subject and no subscription received it.
 func (p *publisher) Publish(name []byte, m *Msg) bool {
-	if p.translates {
-		name = p.router.from.translate(name, m)
-	}
 	if !bytes.Equal(name, p.subject) {
 		p.lookUp(name)
 	}

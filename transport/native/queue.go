@@ -12,13 +12,6 @@ import (
 	"floe/transport/delivery"
 )
 
-// Limits for [Native.SetQueue] that suit subscribers who would rather lose old events than fall behind. By default only
-// the budget limits a queue.
-const (
-	DefaultQueueEvents = 10_000
-	DefaultQueueBytes  = 16 << 20
-)
-
 // maxGap limits the accumulated text of unread gap notices, in bytes.
 const maxGap = 1024
 

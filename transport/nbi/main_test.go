@@ -141,11 +141,11 @@ func config(t testing.TB) derive.Config {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := nbi.ParseConfig(text)
+	file, err := nbi.ParseFile(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return c
+	return file.Config
 }
 
 func setConfig(t testing.TB) derive.Change {

@@ -56,12 +56,6 @@ type platformRoute struct {
 	MEID     string `json:"meid"`
 }
 
-// ParseConfig is like [ParseFile], but returns only the settings for deriving routes.
-func ParseConfig(text []byte) (derive.Config, error) {
-	f, err := ParseFile(text)
-	return f.Config, err
-}
-
 // ParseFile parses rtmgr's configuration file, in YAML or JSON, or a Kubernetes ConfigMap that contains it. It reads
 // messagetypes, PlatformComponents, PlatformRoutes, XMURL, E2MURL, NBIURL and the subscription host, and ignores the
 // rest. It rejects a file without any of the three lists, as that must belong to another program.

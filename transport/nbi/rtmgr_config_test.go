@@ -75,7 +75,7 @@ func TestParseConfigRejectsInvalidFiles(t *testing.T) {
 		"PlatformRoutes: [{messagetype: A, subscriptionid: x}]":          "PlatformRoutes.subscriptionid is text, which is not valid there",
 		"a: &a [x,x]\nb: &b [*a,*a]\n" + strings.Repeat("#", 5<<20) + "": "at most 4194304",
 	} {
-		if _, err := nbi.ParseConfig([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "Go ") {
+		if _, err := nbi.ParseFile([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "Go ") {
 			t.Errorf("%.60q: %v, want %s", text, err, want)
 		}
 	}

@@ -18,8 +18,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"floe/transport/internal/listen"
 )
 
@@ -250,6 +248,3 @@ type Gate = listen.Gate
 
 // GateStats are the counters of a [Gate].
 type GateStats = listen.Stats
-
-// NewGate returns a gate with the default connection limits.
-func NewGate(log hclog.Logger) *Gate { return listen.NewGate(listen.MaxConns, listen.PerAddress, log) }

@@ -1,6 +1,6 @@
 // Package icestorm reads the state of a real IceStorm, so that floe can import it. Start with [Contents], which
-// [ParseExport] reads from a database export and [Ask] from a running service. [ParseProperties] reads the service's
-// properties file. [Contents.Export] is the way back.
+// [ParseExport] reads from a database export and [Ask] from a running service. [ParseProperty] reads a line of the
+// service's properties file. [Contents.Export] is the way back.
 package icestorm
 
 import (

@@ -1,48 +1,30 @@
 package icestorm
 
-import (
-	"strings"
-	"testing"
-)
+import "testing"
 
-func TestParsePropertiesHandlesEscapesAndServiceEntry(t *testing.T) {
-	p, err := ParseProperties([]byte("\ufeff# a comment\r\n" +
-		"IceBox.Service.Storm=IceStormService,37:createIceStorm --Ice.Config=storm.conf --Storm.Flush.Timeout=50\n" +
-		"  Storm.InstanceName =  Demo  # theirs\n" +
-		"Storm.A\\=B = x\\#y\\\\z = w\\ \n" +
-		"Storm.Send.QueueSizeMax=5\nStorm.Send.QueueSizeMax=\n" +
-		"Other.Thing=1\nStormy.Thing=2\n\n   \nflag\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, want := range map[string]string{"InstanceName": "Demo", "Flush.Timeout": "50", "A=B": `x#y\z = w `, "Send.QueueSizeMax": "", "none": ""} {
-		if got := p.Get(name); got != want {
-			t.Errorf("%s: got %q, want %q", name, got, want)
+func TestParsePropertyHandlesEscapesAndComments(t *testing.T) {
+	for _, want := range []struct {
+		line, name, value string
+		assigned          bool
+	}{
+		{line: "   "},
+		{line: "# a comment"},
+		{line: "flag", name: "flag"},
+		{line: "Storm.Send.QueueSizeMax=", name: "Storm.Send.QueueSizeMax", assigned: true},
+		{line: "  Storm.InstanceName =  Demo  # theirs", name: "Storm.InstanceName", value: "Demo", assigned: true},
+		{line: `Storm.A\=B = x\#y\\z = w\ `, name: "Storm.A=B", value: `x#y\z = w `, assigned: true},
+	} {
+		name, value, assigned, err := ParseProperty(want.line)
+		if err != nil || name != want.name || value != want.value || assigned != want.assigned {
+			t.Errorf("got %q, %q, %t, %v; want %+v", name, value, assigned, err, want)
 		}
 	}
-	if p.Service != "Storm" || p.Elsewhere != "storm.conf" || p.Instance() != "Demo" || p.Global("Other.Thing") != "1" {
-		t.Errorf("properties = %+v, want service Storm, file storm.conf, instance Demo and Other.Thing=1", p)
-	}
-	if got := strings.Join(p.Own(), " "); got != "A=B Flush.Timeout InstanceName Send.QueueSizeMax" {
-		t.Errorf("Own() = %s, want A=B Flush.Timeout InstanceName Send.QueueSizeMax", got)
-	}
 }
 
-func TestParsePropertiesInfersServiceName(t *testing.T) {
-	p, err := ParseProperties([]byte("Weather.TopicManager.Endpoints=tcp -p 10000\n"))
-	if err != nil || p.Service != "Weather" || p.Instance() != "IceStorm" {
-		t.Errorf("ParseProperties = %+v, %v, want service Weather with instance IceStorm", p, err)
-	}
-	p, err = ParseProperties(nil)
-	if err != nil || p.Service != "IceStorm" {
-		t.Errorf("ParseProperties = %+v, %v, want service IceStorm", p, err)
-	}
-}
-
-func TestParsePropertiesRejectsInvalidInput(t *testing.T) {
-	for _, text := range []string{"=x\n", "a=b\n # fine\n = y", "a=\xff", strings.Repeat("#", maxProperties+1)} {
-		if p, err := ParseProperties([]byte(text)); err == nil {
-			t.Errorf("ParseProperties(%.20q) = %+v, want an error", text, p)
+func TestParsePropertyRejectsAValueWithoutAName(t *testing.T) {
+	for _, line := range []string{"=x", " = y"} {
+		if _, _, _, err := ParseProperty(line); err == nil {
+			t.Errorf("%q was accepted, want an error", line)
 		}
 	}
 }

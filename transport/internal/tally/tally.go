@@ -1,5 +1,5 @@
 // Package tally has the counters that the event queues of package delivery and the message queues of package relay
-// share. Each of them defines its own drop reasons, whose values are part of its released API. Start with [Counts].
+// share. Each of them defines its own drop reasons. Start with [Counts].
 package tally
 
 // Drops is an array of counters, indexed by delivery.Reason or by relay.Reason.
