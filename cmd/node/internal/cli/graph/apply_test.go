@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -118,7 +119,7 @@ func TestExportRemovesOnlyThePartsOfAnEarlierGraph(t *testing.T) {
 	_, address := clitest.StartNode(t)
 	dir := t.TempDir()
 	for name, size := range map[string]int{"graph.txt": 1 << 20, "graph_002.txt": 1 << 19, "graph_003.txt": 1, "graph_004.txt": 1, "graph_2024.txt": 1} {
-		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, size), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), bytes.Repeat([]byte("\n"), size), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -126,6 +127,42 @@ func TestExportRemovesOnlyThePartsOfAnEarlierGraph(t *testing.T) {
 	left, _ := filepath.Glob(dir + "/graph_*")
 	if !slices.Equal(left, []string{dir + "/graph_004.txt", dir + "/graph_2024.txt"}) || strings.Count(note, "warning: kept") != 2 {
 		t.Errorf("left %v; stderr: %s", left, note)
+	}
+}
+
+func TestExportReplacesOnlyFilesWithCommandsOfTheirOwnKind(t *testing.T) {
+	_, address := clitest.StartNode(t)
+	floe := clitest.Runner(t, address, t.TempDir())
+	floe(0, withGroup, "apply", "-")
+
+	for _, c := range []struct {
+		file, text string
+		refused    bool
+	}{
+		{file: "groups.txt", text: "// ours\r\ngroup add a b\r\n"},
+		{file: "groups.txt", text: "group add a b\ncreate a", refused: true},
+		{file: "groups.txt", text: "admins\n", refused: true},
+		{file: "groups.txt", text: "the operators' groups\n", refused: true},
+		{file: "graph.txt", text: "link a b; create a b"},
+		{file: "graph.txt", text: "create a; policy set a --durable", refused: true},
+		{file: "policies.txt", text: "newrt|start\nnewrt|end\n", refused: true},
+		{file: "routes.txt", text: "newrt|start\nnewrt|end\n"},
+		{file: "routes.txt", text: "link a b", refused: true},
+	} {
+		path := clitest.WriteTemp(t, c.file, c.text)
+		dir := filepath.Dir(path)
+		if !c.refused {
+			floe(0, "", "export", dir)
+			floe(0, "", "export", dir)
+			continue
+		}
+
+		_, errs := floe(1, "", "export", dir)
+		text, _ := os.ReadFile(path)
+		files, _ := os.ReadDir(dir)
+		if !strings.Contains(errs, path+" holds") || string(text) != c.text || len(files) != 1 {
+			t.Errorf("%+v: the file has %q, the directory %v; stderr: %s", c, text, files, errs)
+		}
 	}
 }
 

@@ -12,15 +12,18 @@ import (
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/outfile"
+	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
+	"floe/transport/http/script"
 )
 
 func exportCommand() *command.Spec {
 	return &command.Spec{Name: "export", Args: "[DIR]", Max: 1, HasStale: true, Slow: true,
 		Short: "write the configuration as text files for floe apply",
 		Long: `Write the graph, federated clusters, routes, MEIDs, policies, queue groups and
-grants as sorted text files, replacing those of an earlier export. They hold no
-secrets, subscriptions or derived routes. The grants need the role cluster.` + backup.IceStormExportHelp,
+grants as sorted text files, replacing those of an earlier export. If one of them
+holds commands of another kind, nothing is written. The files hold no secrets,
+subscriptions or derived routes. The grants need the role cluster.` + backup.IceStormExportHelp,
 		Flags:   backup.AddIceStormExportFlags,
 		Example: "floe export config\nfloe export --icestorm back.export",
 		Run:     runExport}
@@ -66,6 +69,16 @@ func exportFiles(ctx context.Context, s *command.Session, dir string) error {
 		return err
 	}
 	parts := graphParts(dir)
+	replacements := slices.Clone(export.Files)
+	for _, name := range parts {
+		replacements = append(replacements, api.NewFile(name, ""))
+	}
+	for _, f := range replacements {
+		if err := checkReplaceable(s, filepath.Join(dir, filepath.Base(f.Name)), f.Content()); err != nil {
+			return err
+		}
+	}
+
 	for _, f := range export.Files {
 		if err := writeExported(filepath.Join(dir, filepath.Base(f.Name)), f.Content()); err != nil {
 			return err
@@ -86,6 +99,48 @@ func exportFiles(ctx context.Context, s *command.Session, dir string) error {
 	s.PrintWarnings(export.Warnings)
 	s.Linef("wrote %s to %s, at index %d", api.Plural(len(export.Files), "file"), dir, export.Index)
 	return nil
+}
+
+// checkReplaceable returns an error if the file at path holds commands of another kind than its replacement. No export
+// has written those, so the file is the user's own.
+func checkReplaceable(s *command.Session, path, replacement string) error {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil // there is no content to lose
+	}
+	old, err := s.ReadFile(path, server.RoutesLimit)
+	if err != nil {
+		return err
+	}
+
+	exported, _ := kindsIn(replacement) // a node exports valid files
+	if len(exported) == 0 {             // only a graph can be empty
+		exported = []string{graphKind}
+	}
+	found, invalid := kindsIn(old)
+	isForeign := func(kind string) bool { return !slices.Contains(exported, kind) }
+	if invalid != nil || slices.ContainsFunc(found, isForeign) {
+		return fmt.Errorf("%s holds more than the %s that an export writes there; nothing was written. "+
+			"Rename that file, or export to another directory", path, exported[0])
+	}
+	return nil
+}
+
+const graphKind = "topics and links"
+
+// kindsIn returns the kinds of the commands in a file, in human-readable form.
+func kindsIn(text string) (kinds []string, err error) {
+	if script.IsRouteFile(text) {
+		return []string{"RMR records"}, nil
+	}
+	commands, err := script.All(text)
+	for _, c := range commands {
+		if verb := c.Words[0].Text; verb == "create" || verb == "link" {
+			kinds = append(kinds, graphKind)
+		} else {
+			kinds = append(kinds, verb+" commands")
+		}
+	}
+	return slices.Compact(kinds), err
 }
 
 // writeExported replaces a file atomically. It keeps the file's permissions; a new file gets those of its directory.
