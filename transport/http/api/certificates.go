@@ -6,7 +6,7 @@ import "time"
 type CertificateList struct {
 	// Certificates is sorted by principal and expiry.
 	Certificates []KnownCertificate `json:"certificates"`
-	// Missing names the nodes whose certificates may be missing, because they did not respond or run an older release.
+	// Missing names the nodes whose certificates may be missing, because they did not respond.
 	Missing []string `json:"missing"`
 }
 

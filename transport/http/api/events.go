@@ -83,7 +83,7 @@ type Received struct {
 	Data []byte `json:"data"`
 	// Encapsulation is true if Data is a complete Ice encapsulation.
 	Encapsulation bool `json:"encapsulation,omitempty"`
-	// Mode is as in [Publish]. Nodes of older releases send neither it nor the following fields.
+	// Mode is as in [Publish].
 	Mode *uint8 `json:"mode,omitempty"`
 	// Time is when the node wrote the event to this stream.
 	Time time.Time `json:"time,omitzero"`

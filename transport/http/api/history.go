@@ -110,9 +110,9 @@ type Restored struct {
 	Routes      int `json:"routes"`
 	MEIDs       int `json:"meids"`
 	Groups      int `json:"groups,omitempty"`
-	// Access describes the tokens and grants. Older releases omit it.
+	// Access describes the tokens and grants.
 	Access *RestoredAccess `json:"access,omitempty"`
-	// Takeover describes the effect on the backup's clients. Older releases omit it.
+	// Takeover describes the effect on the backup's clients.
 	Takeover *Takeover `json:"takeover,omitempty"`
 }
 

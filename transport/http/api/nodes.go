@@ -33,8 +33,8 @@ type Status struct {
 	// Warnings lists what deserves attention but may be intended, and does not fail floe status --check.
 	// docs/reference/alerts.md lists the kinds by their codes.
 	Warnings []string `json:"warnings"`
-	// Findings holds the problems and then the warnings, with their codes. It is absent if there are none, for a caller
-	// with a grant, and on nodes of v0.9.0 and earlier.
+	// Findings holds the problems and then the warnings, with their codes. It is absent if there are none, and for a
+	// caller with a grant.
 	Findings []StatusFinding `json:"findings,omitempty"`
 	// Nodes holds each node's own report, sorted by id.
 	Nodes []NodeReport `json:"nodes"`
@@ -77,8 +77,7 @@ type StatusTotals struct {
 // StatusFinding is a problem or a warning.
 type StatusFinding struct {
 	// Code is the label of the metric floe_problem or floe_warning; see docs/reference/alerts.md. It is absent if the
-	// finding comes from a node of v0.9.0 or earlier, or is a warning about the whole cluster. No metric has the code of
-	// an unreachable node.
+	// finding is a warning about the whole cluster. No metric has the code of an unreachable node.
 	Code string `json:"code,omitempty"`
 	// Warning is false for a problem.
 	Warning bool `json:"warning"`

@@ -203,6 +203,6 @@ type NodeReport struct {
 	Problems []string `json:"problems"`
 	// Warnings lists the node's warnings. docs/reference/alerts.md lists the kinds by their codes.
 	Warnings []string `json:"warnings,omitempty"`
-	// Findings holds the node's problems and warnings with their codes. Nodes of v0.9.0 and earlier omit it.
+	// Findings holds the node's problems and warnings with their codes.
 	Findings []StatusFinding `json:"findings,omitempty"`
 }

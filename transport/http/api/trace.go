@@ -74,8 +74,7 @@ type TraceNative struct {
 type TraceLine struct {
 	// Tracing is the id of the node that collects the lines. It is set only in the first line.
 	Tracing string `json:"tracing,omitempty"`
-	// Coverage lists all nodes in the first line, and later those on which the trace has stopped or started. A node of
-	// v0.3.0 or older never sets it, and traces only itself.
+	// Coverage lists all nodes in the first line, and later those on which the trace has stopped or started.
 	Coverage *TraceCoverage `json:"coverage,omitempty"`
 	// Node is the node that Event, Message and Missed refer to.
 	Node    string        `json:"node,omitempty"`
