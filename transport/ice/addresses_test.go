@@ -133,10 +133,3 @@ func TestCallToInactiveAdapterReturnsErrNoEndpoint(t *testing.T) {
 		t.Errorf("got %v, want %v", err, client.ErrNoEndpoint)
 	}
 }
-
-type fixedGroup struct {
-	Group
-	view *fsm.View
-}
-
-func (g fixedGroup) View() *fsm.View { return g.view }

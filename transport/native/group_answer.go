@@ -81,7 +81,7 @@ const (
 	verdictTerminated verdict = 'T'
 	verdictWorking    verdict = 'W' // the event's time starts again
 	verdictLost       verdict = 'R' // the worker has disconnected
-	// verdictUnsent means that no member took the event, if its detail is detailUnsent.
+	// verdictUnsent means that no member took the event. Nodes up to v0.14.0 believe that only with detailUnsent.
 	verdictUnsent verdict = 'G'
 )
 
@@ -120,7 +120,7 @@ func endingOf(v verdict, detail []byte) ending {
 		return ending{kind: terminated, cause: fmt.Errorf("%w: %q", errTerminated, detail)}
 	case v == verdictTerminated:
 		return ending{kind: terminated, cause: errTerminated}
-	case v == verdictUnsent && string(detail) == detailUnsent:
+	case v == verdictUnsent:
 		return ending{kind: unsent}
 	}
 	return ending{kind: lost}

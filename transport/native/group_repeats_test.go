@@ -452,11 +452,8 @@ func TestEndingOfAnAnswer(t *testing.T) {
 	if got := endingOfAnswer([]byte("-NAK 2s"), 1500*time.Microsecond); got != (ending{kind: endedByNak, delay: 2 * time.Second, took: 1500 * time.Microsecond}) {
 		t.Errorf("a Nak that took 1.5 ms: got %+v", got)
 	}
-	if got := endingOf(verdictFailed, nil); got != (ending{kind: endedByNak}) {
-		t.Errorf("a Nak from v0.10.0: got %+v", got)
-	}
-	if unmarked, marked := endingOf(verdictUnsent, nil), endingOf(verdictUnsent, []byte(detailUnsent)); unmarked.kind != lost || marked.kind != unsent {
-		t.Errorf("got %+v from v0.10.0, and %+v from this release", unmarked, marked)
+	if got := endingOf(verdictUnsent, []byte(detailUnsent)); got.kind != unsent {
+		t.Errorf("an event that no member took: got %+v", got)
 	}
 }
 

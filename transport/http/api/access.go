@@ -76,7 +76,7 @@ type Ungranted struct {
 // Revocation names a revoked certificate.
 type Revocation struct {
 	// ID is the first half of the SHA-256 of the certificate's signed part, in hexadecimal, as floe cert show prints it.
-	// From cluster version 8 on, it may be cert:NAME, for all certificates of that name that were issued so far.
+	// It may also be cert:NAME, for all certificates of that name that were issued so far.
 	ID string `json:"id"`
 	// Who is its principal and Ends its expiry, if they are known. The cluster may forget it after Ends.
 	Who  string    `json:"who,omitempty"`

@@ -197,7 +197,7 @@ type NodeReport struct {
 	Draining      bool              `json:"draining,omitempty"`
 	// Time is the node's clock when it made the report. Nodes of v0.13.0 and earlier omit it.
 	Time time.Time `json:"time,omitzero"`
-	// Queues reports the node's event backlogs. Below cluster version 4, only the responding node has it.
+	// Queues reports the node's event backlogs.
 	Queues *Queues `json:"queues,omitempty"`
 	// Problems lists the node's problems in human-readable form.
 	Problems []string `json:"problems"`

@@ -25,7 +25,7 @@ import (
 )
 
 // EncryptLinksHint says how to encrypt the links to another cluster.
-const EncryptLinksHint = "encryption needs TLS, --clusters-ca and v0.4.0 or later on all nodes of both clusters"
+const EncryptLinksHint = "encryption needs TLS and --clusters-ca on all nodes of both clusters"
 
 func (n *Node) makeFederation() error {
 	n.dedupe = client.NewDedupe(0)
@@ -168,7 +168,7 @@ func (f remoteTopics) locate(ctx context.Context, from topics.ID, to topics.Remo
 	p, err := decodeProxy(b)
 	if err == nil && len(p.Endpoints) == 0 && !f.AcceptsLinks(to.Cluster) {
 		err = fmt.Errorf("cluster %s has no Ice listener: turn on its --ice, "+
-			"or use TLS and v0.4.0 or later in both clusters", clusterName(f.node.cluster.View(), to.Cluster))
+			"or use TLS in both clusters", clusterName(f.node.cluster.View(), to.Cluster))
 	}
 	return p, err
 }
