@@ -76,17 +76,18 @@ func waitTopics(c *clustertest.Cluster, count int) {
 	})
 }
 
-// waitBarrier waits until all running nodes have applied the empty command that the leader appends after a change.
-func waitBarrier(c *clustertest.Cluster, index uint64) {
+// waitStored waits until all running nodes have applied an index, and have had the virtual time to store it.
+func waitStored(c *clustertest.Cluster, index uint64) {
 	c.T.Helper()
-	c.Wait("a barrier", func() error {
+	c.Wait("the index everywhere", func() error {
 		for _, n := range c.Nodes {
-			if n.Running() && n.View().Index <= index {
+			if n.Running() && n.View().Index < index {
 				return fmt.Errorf("%s is at index %d", n.Name, n.View().Index)
 			}
 		}
 		return nil
 	})
+	time.Sleep(time.Second)
 }
 
 func TestSingleNodeKeepsItsStateAcrossARestart(t *testing.T) {
@@ -97,7 +98,7 @@ func TestSingleNodeKeepsItsStateAcrossARestart(t *testing.T) {
 		if n.View().Graph.Topic("a") == nil {
 			t.Error("the topic is not in the View that Propose waited for")
 		}
-		waitBarrier(c, made.Index)
+		waitStored(c, made.Index)
 		id, digest := n.View().ClusterID, n.View().Digest()
 		n.Kill()
 		n.Start()

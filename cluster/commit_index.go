@@ -43,14 +43,15 @@ func (n *Node) saveCriticalChange(next *fsm.View) {
 }
 
 // isCritical reports whether a node that forgot a change could break a guarantee: by acknowledging a durable event that
-// a receiver will not get, by granting access that was withdrawn, or by sending route tables in standby.
+// a receiver will not get, by granting access that was withdrawn, by sending route tables in standby, or by
+// not serving after a restart without a quorum, because its cluster version is too old.
 func isCritical(old, next *fsm.View) bool {
 	durable := func(p fsm.Policy) bool { return p.Durable }
 	receivers := old.Graph != next.Graph && slices.ContainsFunc(next.Policies, durable) &&
 		next.AffectsDurableEvents(old, time.Now().UnixNano())
 	access := old.Grants != next.Grants || !sameSlice(old.Tokens, next.Tokens)
 	return receivers || access || !sameSlice(old.Policies, next.Policies) ||
-		old.Distribution.Standby != next.Distribution.Standby
+		old.Distribution.Standby != next.Distribution.Standby || old.Version != next.Version
 }
 
 func markCommitted(disk *storage.Disk, index uint64) {

@@ -17,7 +17,7 @@ func TestNodeWithADivergedStateStopsRaft(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		bubble(t, func(t *testing.T) {
 			c := clustertest.New(t, 3)
-			waitBarrier(c, mustPropose(t, c.Nodes[0], create("a")).Index)
+			waitStored(c, mustPropose(t, c.Nodes[0], create("a")).Index)
 			wrong := map[string]*clustertest.Node{"leader": c.Leader(), "follower": c.Follower()}[role]
 			must(t, wrong.Corrupt(create("only here")))
 			waitProblem(c, wrong, "the state at index")
@@ -53,7 +53,7 @@ func TestDivergenceIsDetectedUnderLoad(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
-		waitBarrier(c, mustPropose(t, c.Nodes[0], create("a")).Index)
+		waitStored(c, mustPropose(t, c.Nodes[0], create("a")).Index)
 		wrong := c.Follower()
 		must(t, wrong.Corrupt(create("only here")))
 		leader := c.Leader()
@@ -71,7 +71,7 @@ func TestDivergenceIsDetectedUnderLoad(t *testing.T) {
 func TestDivergenceWithoutAMajorityStopsNoNode(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
-		waitBarrier(c, mustPropose(t, c.Nodes[0], create("a")).Index)
+		waitStored(c, mustPropose(t, c.Nodes[0], create("a")).Index)
 		f := c.Follower()
 		must(t, f.Corrupt(create("only here")))
 		waitProblem(c, f, "no majority of the voters")
@@ -129,7 +129,7 @@ func TestNonVoterDoesNotCountInStateComparison(t *testing.T) {
 		wrong := []*clustertest.Node{c.Leader(), c.Add(withoutVote)}
 		healthy := without(c.Nodes[:3], wrong[0])
 		c.WaitReady()
-		waitBarrier(c, mustPropose(t, wrong[0], create("a")).Index)
+		waitStored(c, mustPropose(t, wrong[0], create("a")).Index)
 		healthy[1].Stop()
 		for _, n := range wrong {
 			must(t, n.Corrupt(create("only here")))

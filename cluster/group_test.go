@@ -130,15 +130,3 @@ func TestSequenceAtAnIsolatedLeaderIsUnknownThroughout(t *testing.T) {
 		}
 	})
 }
-
-func TestNoGroupsAreSentBeforeVersion5(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c, _ := bootstrapWithOldVoter(t, fsm.Version4)
-		c.WaitReady()
-		groups := countGroups(c.Leader(), nil)
-		createTwice(t, c.Follower())
-		if errs := createEach(t, c.Follower(), "A", "B"); !slices.Equal(errs, []error{nil}) || groups.Load() > 0 {
-			t.Errorf("%d groups, errors %v", groups.Load(), errs)
-		}
-	})
-}

@@ -145,22 +145,16 @@ func TestReplacedProcessStopsWhenItWakesUp(t *testing.T) {
 	}
 }
 
-func TestUpgradeAddsTheIncarnationToEveryVotersAddress(t *testing.T) {
+func TestEveryVotersAddressGetsItsIncarnation(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
-		c, old := bootstrapWithOldVoter(t, 4)
-		wantAddresses := func(address func(*clustertest.Node) string) {
-			t.Helper()
-			time.Sleep(5 * time.Second)
-			for _, n := range c.Nodes {
-				if got, want := old.RaftAddress(n.Name), address(n); got != want {
-					t.Errorf("version %d: the configuration has %q, want %q", old.View().Version, got, want)
-				}
+		c := clustertest.New(t, 3) // the first node begins with a bare address
+		time.Sleep(5 * time.Second)
+		for _, n := range c.Nodes {
+			if got, want := c.Follower().RaftAddress(n.Name), n.Name+":"+n.Identity().Incarnation; got != want {
+				t.Errorf("the configuration has %q, want %q", got, want)
 			}
 		}
-		wantAddresses(func(n *clustertest.Node) string { return n.Name })
-		old.RewriteHello(func(*cluster.Hello) {})
-		wantAddresses(func(n *clustertest.Node) string { return n.Name + ":" + n.Identity().Incarnation })
 	})
 }
 

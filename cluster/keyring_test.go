@@ -129,7 +129,7 @@ func TestJoinWithoutASharedGossipKeyIsRefused(t *testing.T) {
 		log := &logText{}
 		c := clustertest.New(t, 3, withKey('a'), func(cfg *cluster.Config) { cfg.Log = hclog.New(&hclog.LoggerOptions{Output: log}) })
 		index := mustPropose(t, c.Nodes[0], create("a")).Index
-		waitBarrier(c, index)
+		waitStored(c, index)
 		before, digest := c.Nodes[0].View().Servers, c.Nodes[0].View().Digest()
 		for what, change := range map[string]func(*cluster.Config){
 			"has no gossip key":       func(*cluster.Config) {},

@@ -204,6 +204,6 @@ func TestLostResponsesDoNotStallReplication(t *testing.T) {
 		if got := c.Leader(); got != leader {
 			t.Errorf("the leader changed to %s", got.Name)
 		}
-		waitBarrier(c, mustPropose(t, leader, create("last")).Index)
+		waitStored(c, mustPropose(t, leader, create("last")).Index)
 	})
 }

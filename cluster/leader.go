@@ -16,14 +16,13 @@ import (
 	"floe/fsm"
 )
 
-// quietPeriod is how long the state must be unchanged before the leader appends an empty command. That command is for
-// nodes of older releases, which store the commit index only when they append the next entry.
-const quietPeriod = time.Second
+// maxDutyDelay is the longest time before the leader returns to work that is left.
+const maxDutyDelay = 250 * time.Millisecond
 
 // lead runs the leader's periodic duties whenever this node leads.
 func (ri *raftInstance) lead(ctx context.Context) {
 	n := ri.n
-	var progress leaderProgress
+	var maintained time.Time
 	defer n.problems.Set("promotion", "")
 	for ctx.Err() == nil {
 		changed, role := n.Changed(), ri.raft.RoleChanged.Next()
@@ -37,8 +36,8 @@ func (ri *raftInstance) lead(ctx context.Context) {
 			n.life.Changed.Fire()
 		}
 		var retry <-chan time.Time
-		if more := !ri.raft.Leads() || ri.runDuties(ctx, &progress); more {
-			retry = time.After(min(n.cfg.Timing.Election, quietPeriod/4))
+		if more := !ri.raft.Leads() || ri.runDuties(ctx, &maintained); more {
+			retry = time.After(min(n.cfg.Timing.Election, maxDutyDelay))
 		}
 		select {
 		case <-changed:
@@ -50,14 +49,9 @@ func (ri *raftInstance) lead(ctx context.Context) {
 	}
 }
 
-// leaderProgress is what lead remembers between rounds.
-type leaderProgress struct {
-	emptyCommand uint64    // the index of the last fsm.Barrier that it proposed
-	maintained   time.Time // when it last checked the membership
-}
-
-// runDuties does one round of the leader's work, and reports whether some is left.
-func (ri *raftInstance) runDuties(ctx context.Context, progress *leaderProgress) (more bool) {
+// runDuties does one round of the leader's work, and reports whether some is left. maintained is when it last checked the
+// membership.
+func (ri *raftInstance) runDuties(ctx context.Context, maintained *time.Time) (more bool) {
 	n, view := ri.n, ri.n.state.View()
 	if view.ClusterID == "" {
 		_, err := n.Propose(ctx, n.joiner.InitCommand(), "node "+n.ID())
@@ -66,21 +60,16 @@ func (ri *raftInstance) runDuties(ctx context.Context, progress *leaderProgress)
 		}
 		return true
 	}
-	if last := ri.replica.Latest.Load(); last != nil && last.Index > progress.emptyCommand {
-		more = true
-		// A new leader does not wait for the quiet period, because it can send commit hints only for an entry of its
-		// term.
-		if time.Since(last.At) >= quietPeriod || last.Term < ri.raft.BarrierTerm() && len(ri.raft.Servers()) > 1 {
-			if r, err := n.Propose(ctx, fsm.Barrier{}, "node "+n.ID()); err == nil {
-				progress.emptyCommand = r.Index
-			}
-		}
+	// A leader can send commit hints only for an entry of its term.
+	if last := ri.replica.Latest.Load(); last != nil && last.Term < ri.raft.BarrierTerm() && len(ri.raft.Servers()) > 1 {
+		_, err := n.Propose(ctx, fsm.Barrier{}, "node "+n.ID())
+		more = err != nil
 	}
-	if time.Since(progress.maintained) < n.cfg.Timing.Election/4 {
+	if time.Since(*maintained) < n.cfg.Timing.Election/4 {
 		return true
 	}
-	progress.maintained = time.Now()
-	return ri.leader.Maintain(ctx, view, n.joiner.PinsVersion) || more
+	*maintained = time.Now()
+	return ri.leader.Maintain(ctx, view) || more
 }
 
 // sendHints sends commit hints, which tell followers about new commits at once, whenever this node is the leader. See

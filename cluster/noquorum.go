@@ -194,8 +194,11 @@ func (n *Node) reportNoLeader(hellos []discovery.Hello, raftUptime time.Duration
 		}
 	}
 	q.Reason = n.adviseAfterMove(&q)
-	n.problems.Set("leader", "no leader: "+q.detail()+
-		"; changes are refused until one is elected, but events and messages still flow")
+	effect := "changes are refused until one is elected, but events and messages still flow"
+	if view := n.state.View(); checkRaised(view) != nil {
+		effect = describeRaise(view)
+	}
+	n.problems.Set("leader", "no leader: "+q.detail()+"; "+effect)
 }
 
 // describeUnheardLeader explains that only other nodes hear from the leader.

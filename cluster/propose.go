@@ -118,6 +118,9 @@ func (p *proposal) finish(ctx context.Context, result fsm.Result) (fsm.Result, e
 func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error) {
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
+	if err := checkRaised(n.state.View()); err != nil {
+		return fsm.Result{}, err
+	}
 	p, err := n.newProposal(ctx, from, op)
 	if err != nil {
 		return fsm.Result{}, err
@@ -141,8 +144,6 @@ type proposal struct {
 	commands []fsm.Command
 	group    group // the encoded commands
 	repeat   bool  // the commands may be in some node's log
-	// unchecked exempts the first copy from the check of its Base, below cluster version 6; see rebase.
-	unchecked bool
 
 	lastLeader string    // the target of the last attempt
 	lastErr    error     // the error of the last attempt
@@ -158,7 +159,6 @@ func (p *proposal) op() fsm.Op { return p.commands[0].Op }
 func (p *proposal) encode() error {
 	p.group = make(group, len(p.commands))
 	for i, c := range p.commands {
-		c.Repeat = p.repeat || !p.unchecked // the first copy can be the last to arrive
 		data, err := c.EncodeFor(p.n.state.View().Version)
 		if err != nil {
 			return err
@@ -233,9 +233,8 @@ func (p *proposal) baseTooOld(r fsm.Result) bool {
 	return !p.repeat && errors.Is(r.Err(), fsm.ErrForgotten)
 }
 
-// rebase prepares another attempt after the refusal at index. Below cluster version 6, a refusal has no index.
+// rebase prepares another attempt after the refusal at index.
 func (p *proposal) rebase(index uint64) error {
-	p.unchecked = index == 0
 	for i := range p.commands {
 		p.commands[i].Base = max(p.commands[i].Base, index)
 	}
@@ -260,7 +259,7 @@ func (p *proposal) recordFailure(err error) (retry bool) {
 	if !p.repeat {
 		p.repeat, p.inDoubt = true, err
 	}
-	return p.encode() == nil
+	return true
 }
 
 // outcome returns the error to report for a proposal whose last attempt failed with err. If an earlier attempt may have
@@ -306,7 +305,7 @@ func (p *proposal) route(ctx context.Context, start time.Time) (send func() ([]f
 // sendToLeader makes one attempt, which is cancelled if this node's leader changes.
 func (p *proposal) sendToLeader(ctx context.Context, leader string) ([]fsm.Result, error) {
 	p.lastLeader = leader
-	if len(p.group) == 1 && p.group[0].groupable() && p.n.state.View().Version >= fsm.Version5 {
+	if len(p.group) == 1 && p.group[0].groupable() {
 		return p.n.gatherer.send(ctx, leader, &p.group[0])
 	}
 	return p.n.submit(ctx, leader, p.group)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -97,12 +98,12 @@ func (n *Node) serveDetour(ctx context.Context, _ string, _ struct{}) (health.De
 	return health.Detour{Peer: n.ID(), Leader: leader, Index: index, Withdrawn: n.state.View().Access.Withdrawn}, err
 }
 
-// awaitApplied waits until the local replica has applied index. It gives up if the node is impaired, has halted, or is
-// no longer a member.
+// awaitApplied waits until the local replica has applied index, and has a cluster version that this node serves. It gives
+// up if the node is impaired, has halted, or is no longer a member.
 func (n *Node) awaitApplied(ctx context.Context, index uint64) (*fsm.View, error) {
 	for {
 		changed := n.Changed()
-		if served := n.served.Load(); !served.joining && served.view.Index >= index {
+		if served := n.served.Load(); !served.joining && served.view.Index >= index && isServed(served.view) {
 			return served.view, nil
 		}
 		if err := n.Impaired(); err != nil {
@@ -115,17 +116,21 @@ func (n *Node) awaitApplied(ctx context.Context, index uint64) (*fsm.View, error
 			return nil, halt
 		}
 		if !wake.After(ctx, 50*time.Millisecond, changed) {
-			return nil, ctx.Err()
+			return nil, cmp.Or(checkRaised(n.state.View()), ctx.Err())
 		}
 	}
 }
+
+// isServed reports whether clients may be served by a state. The empty state has no cluster version.
+func isServed(view *fsm.View) bool { return view.Version >= fsm.OldestServed }
 
 // AwaitCurrent waits until this node has caught up with a leader since it started. Until then its replica may lack
 // changes that were acknowledged just before it stopped, because the stored commit index lags. An event that is routed
 // by such a replica would miss the latest subscribers.
 //
 // It gives up with an error after five election timeouts without a leader, or after 30 s with one. On a node that has
-// no state at all, it waits until ctx is done, because that node would tell clients that no topic exists.
+// no state at all, it waits until ctx is done, because that node would tell clients that no topic exists. It does the same
+// while its state is older than [fsm.OldestServed].
 func (n *Node) AwaitCurrent(ctx context.Context) error {
 	const catchUpLimit = 30 * time.Second
 	errNoLeader := errors.New("no leader is known")
@@ -135,11 +140,11 @@ func (n *Node) AwaitCurrent(ctx context.Context) error {
 		case <-n.current:
 			return nil
 		case <-leaderless:
-			if n.LeaderID() == "" && n.View().Index > 0 {
+			if n.LeaderID() == "" && isServed(n.View()) {
 				return errNoLeader
 			}
 		case <-lagging:
-			if n.View().Index == 0 {
+			if !isServed(n.View()) {
 				continue
 			}
 			if leader := n.LeaderID(); leader != "" {

@@ -136,7 +136,7 @@ func TestRejoinEvictsOnlyADeadMemberWithValidCredentials(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				c := clustertest.New(t, 3)
 				leader, member := c.Leader(), c.Follower()
-				waitBarrier(c, mustPropose(t, leader, create("a")).Index)
+				waitStored(c, mustPropose(t, leader, create("a")).Index)
 				old, _ := leader.View().Member(member.Name)
 				claimant := c.Plan(func(cfg *cluster.Config) { cfg.ID, cfg.Join, cfg.Rejoin = member.Name, []string{leader.Address}, true })
 				prepare(c, member, claimant)

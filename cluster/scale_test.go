@@ -144,7 +144,7 @@ func TestLargeClusterFindsVotersThatAllMoved(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, voters, nonVoters := largeCluster(t)
-		waitBarrier(c, mustPropose(t, voters[0], create("before")).Index)
+		waitStored(c, mustPropose(t, voters[0], create("before")).Index)
 		clustertest.Kill(voters...)
 		clustertest.Kill(nonVoters[3:]...)
 		for _, n := range voters {

@@ -230,7 +230,7 @@ func (s *simulation) replaceAndFail() {
 	s.healNetwork()
 	old, next := s.replace()
 	promoted := func() bool { return slices.Contains(next.View().Servers, fsm.Server{ID: next.ID(), Voter: true}) }
-	if old == nil || !s.until(5*time.Second, promoted) || next.View().Version < fsm.AutomaticVersion {
+	if old == nil || !s.until(5*time.Second, promoted) {
 		return
 	}
 	time.Sleep(time.Second)

@@ -132,7 +132,7 @@ func (s *simulation) bootstrap() {
 		s.start(n)
 		if i == 0 && s.plan.IntN(4) == 0 {
 			s.note("%s poses as the previous release until it restarts or joins again", n.Name)
-			n.RewriteHello(func(h *cluster.Hello) { h.Supports = fsm.AutomaticVersion - 1 })
+			n.RewriteHello(func(h *cluster.Hello) { h.Supports = fsm.OldestPeer })
 		}
 	}
 	s.Cleanup(s.stopFormer)

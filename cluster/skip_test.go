@@ -166,7 +166,7 @@ func TestHaltedNodeVotesButNeverLeads(t *testing.T) {
 		leader := c.Leader()
 		followers := without(c.Nodes, leader)
 		halted, healthy := followers[0], followers[1]
-		waitBarrier(c, mustPropose(t, leader, create("a")).Index)
+		waitStored(c, mustPropose(t, leader, create("a")).Index)
 		halted.Halt()
 		term := halted.Term()
 		c.Network.Cut(healthy.Name, halted.Name) // only the halted node could win

@@ -36,7 +36,7 @@ func TestNonVoterIsNeverPromoted(t *testing.T) {
 		check := func() {
 			t.Helper()
 			made := mustPropose(t, n, create(fmt.Sprint(n.View().Index)))
-			waitBarrier(c, made.Index) // long enough for a promotion, if there were one
+			waitStored(c, made.Index) // long enough for a promotion, if there were one
 			if got := n.View().Voters(); got != 1 {
 				t.Errorf("%d voters, want 1", got)
 			}
@@ -196,7 +196,7 @@ func TestClusterRecoversAfterAllAddressesChange(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		made := mustPropose(t, c.Nodes[1], create("a"))
-		waitBarrier(c, made.Index)
+		waitStored(c, made.Index)
 		for range 3 {
 			clustertest.Kill(c.Nodes...)
 			first := c.Nodes[0]
@@ -245,7 +245,7 @@ func TestCutOffNodeServesLastState(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		made := mustPropose(t, c.Nodes[0], create("a"))
-		waitBarrier(c, made.Index)
+		waitStored(c, made.Index)
 		digest := c.Nodes[0].View().Digest()
 		clustertest.Kill(c.Nodes...)
 		n := c.Nodes[2]

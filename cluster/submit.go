@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -21,45 +20,45 @@ func (n *Node) checkProposable(op fsm.Op) error {
 	if err := n.Impaired(); err != nil && (!changesGraphOnly(op) || n.health.ReplicaFault() != nil) {
 		return err
 	}
-	return nil
+	if op.Kind() == fsm.KindRaiseVersion {
+		return nil
+	}
+	return checkRaised(n.state.View())
+}
+
+// checkRaised returns a *NoQuorum while a state is too old to be served.
+func checkRaised(view *fsm.View) error {
+	if view.ClusterID == "" || isServed(view) {
+		return nil
+	}
+	return &NoQuorum{Reason: describeRaise(view)}
+}
+
+func describeRaise(view *fsm.View) string {
+	return fmt.Sprintf("the data is of cluster version %d, so this node serves no clients until a leader with this release is elected",
+		view.Version)
 }
 
 // ensureVersion refuses an op that needs a higher cluster version. The state would refuse it too, but only on the nodes
-// that know the op: an older release halts at an unknown kind, and ignores unknown fields. It raises the
-// version for an op that is meant to do so; see [fsm.View.RaisedFor].
+// that know the op: an older release halts at an unknown kind, and ignores unknown fields.
 func (n *Node) ensureVersion(ctx context.Context, op fsm.Op) error {
 	if supports(n.state.View(), op) {
 		return nil
 	}
-	view, err := n.Read(ctx) // the local replica may lag
-	// A new cluster gets its version together with its id.
-	for err == nil && view.ClusterID == "" {
-		view, err = n.awaitApplied(ctx, view.Index+1)
-	}
-	if err != nil || supports(view, op) {
-		return err
-	}
-	raised, err := view.RaisedFor(op)
+	view, err := n.Read(ctx) // the local replica may lag; this also waits for the first version of a new cluster
 	if err != nil {
 		return err
 	}
-	result, err := view.Try(op) // a refused op must not end the way back to the last release
-	if err != nil || result.Refused != nil {
-		return cmp.Or(err, result.Err())
-	}
-	_, err = n.Propose(ctx, fsm.RaiseVersion{Version: raised.Version}, "node "+n.ID())
-	if supports(n.state.View(), op) { // the raise is refused if another request has raised the version further
-		return nil
-	}
-	return err
+	return view.Supports(op)
 }
 
-func supports(view *fsm.View, op fsm.Op) bool { return fsm.MinVersion(op) <= max(view.Version, 1) }
+func supports(view *fsm.View, op fsm.Op) bool { return view.Supports(op) == nil }
 
 func (n *Node) newProposal(ctx context.Context, from string, ops ...fsm.Op) (*proposal, error) {
 	p := &proposal{n: n, commands: make([]fsm.Command, len(ops))}
 	view := n.state.View()
 	c := fsm.Command{Base: view.Index, Authority: view.AuthorityIn(ctx), Time: time.Now().UnixNano(), From: from}
+	c.Repeat = true // the first copy can be the last to arrive
 	c.Author = view.AuthorIn(ctx)
 	c.Automatic = view.AutomaticIn(ctx)
 	for i, op := range ops {
@@ -72,7 +71,7 @@ func (n *Node) newProposal(ctx context.Context, from string, ops ...fsm.Op) (*pr
 
 // newSequence returns a proposal for as many of the first ops as can form a group, or nil if fewer than two can.
 func (n *Node) newSequence(ctx context.Context, from string, ops []fsm.Op) *proposal {
-	if len(ops) < 2 || n.state.View().Version < fsm.Version5 || n.checkProposable(ops[0]) != nil {
+	if len(ops) < 2 || n.checkProposable(ops[0]) != nil {
 		return nil
 	}
 	p, err := n.newProposal(ctx, from, ops[:min(len(ops), maxGroup)]...)

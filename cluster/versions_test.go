@@ -3,8 +3,9 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
-	"sync"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"floe/cluster"
@@ -21,52 +22,35 @@ func request(t *testing.T, n *clustertest.Node, method, format string, args ...a
 func TestClusterStaysAtTheVersionOfItsOldestVoter(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
-		c, old := bootstrapWithOldVoter(t, 3)
+		c, old := bootstrapWithOldVoter(t)
 		c.WaitReady()
 		leader := c.Leader()
 
 		c.Network.Isolate(old.Name, leader.Name)
 		time.Sleep(5 * time.Second)
-		if got := leader.View().Version; got != 3 {
+		if got := leader.View().Version; got != fsm.OldestPeer {
 			t.Fatalf("cluster version = %d, want it not raised while the old voter is unresponsive", got)
 		}
-		if err := old.Impaired(); err != nil {
-			t.Errorf("a detour at version 3: %v", err)
-		}
-		_, err := request(t, leader, "cluster.join", `{"id":"n3","address":"h:1","supports":4,"forwarded":true,"replace":true}`)
-		wantCode(t, "a rejoin at version 3", err, cluster.CodeDuplicate)
-		_, err = request(t, leader, "cluster.join", `{"id":"n4","address":"h:1","supports":2,"forwarded":true}`)
-		wantCode(t, "a join of version 2", err, cluster.CodeVersion)
 
 		old.RewriteHello(func(*cluster.Hello) {})
 		c.Network.HealAll()
 		time.Sleep(5 * time.Second)
-		if got := leader.View().Version; got != fsm.AutomaticVersion {
+		if got := leader.View().Version; got != fsm.ProgramVersion {
 			t.Errorf("cluster version after the upgrade = %d, want the newest", got)
 		}
 	})
 }
 
-func TestOpSucceedsIfAnotherOvertakesItsRaiseOfTheVersion(t *testing.T) {
+func TestStatusNamesAMemberThatIsTooOld(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := clustertest.New(t, 2)
-		leader, follower := c.Leader(), c.Follower()
-		propose := func(n *clustertest.Node, op fsm.Op) {
-			if _, err := n.Propose(t.Context(), op, "test"); err != nil {
-				t.Errorf("%T: %v", op, err)
+		c := clustertest.New(t, 3)
+		leader, old := c.Leader(), c.Follower()
+		for supports, want := range map[uint32]int{fsm.OldestPeer - 1: 1, fsm.OldestPeer: 0} {
+			old.RewriteHello(func(h *cluster.Hello) { h.Supports, h.Program = supports, "v0.x" })
+			got := leader.Status(t.Context()).Problems
+			if len(got) != want || want == 1 && !strings.HasPrefix(got[0], "node "+old.Name+" runs floe v0.x, which is too old") {
+				t.Errorf("beside version %d: %q", supports, got)
 			}
-		}
-		propose(leader, fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}}})
-		var overtake sync.Once
-		c.Network.DelayCalls(func(method string) time.Duration {
-			if method == "cluster.propose" { // the follower's raise to version 10 is on its way
-				overtake.Do(func() { propose(leader, fsm.SetGroup{Topic: "a", Name: "limited", Prefetch: 1}) })
-			}
-			return 0
-		})
-		propose(follower, fsm.AddGroup{Topic: "a", Name: "plain"})
-		if v := follower.View(); v.Version != fsm.Version11 || len(v.Graph.Topic("a").Groups()) != 2 {
-			t.Errorf("version %d with the groups %q, want 11 with both", v.Version, v.Graph.Topic("a").Groups())
 		}
 	})
 }
@@ -79,7 +63,7 @@ func TestPromotionChecksIncarnationAndVersion(t *testing.T) {
 		joiner := c.Add()
 		for name, change := range map[string]func(*cluster.Hello){
 			"another incarnation": func(h *cluster.Hello) { h.Incarnation-- },
-			"an older version":    func(h *cluster.Hello) { h.Supports = fsm.AutomaticVersion - 1 },
+			"an older version":    func(h *cluster.Hello) { h.Supports = fsm.ProgramVersion - 1 },
 		} {
 			joiner.RewriteHello(change)
 			c.Network.HealAll()
@@ -111,24 +95,70 @@ func TestOlderIncarnationIsNotAMember(t *testing.T) {
 	})
 }
 
-// bootstrapWithOldVoter returns a cluster of three voters, one of which claims to support only an older cluster
-// version.
-func bootstrapWithOldVoter(t *testing.T, version uint32) (c *clustertest.Cluster, old *clustertest.Node) {
+// bootstrapWithOldVoter returns a cluster of three voters, one of which claims to support only [fsm.OldestPeer].
+func bootstrapWithOldVoter(t *testing.T) (c *clustertest.Cluster, old *clustertest.Node) {
 	c = planBootstrap(t)
 	old = c.Nodes[2]
 	old.Start()
-	old.RewriteHello(func(h *cluster.Hello) { h.Supports = version })
+	old.RewriteHello(func(h *cluster.Hello) { h.Supports = fsm.OldestPeer })
 	startAll(c.Nodes[1], c.Nodes[0])
 	c.WaitVoters(3)
 	return c, old
 }
 
+// idleAt returns a cluster whose replicas have a lower version. The leader raises it at the next change.
+func idleAt(t *testing.T, version uint32) *clustertest.Cluster {
+	c := clustertest.New(t, 3)
+	c.WaitReady()
+	time.Sleep(3 * time.Second) // for the leader's own commands
+	synctest.Wait()
+	for _, n := range c.Nodes {
+		n.Replica().Version = version
+	}
+	return c
+}
+
+func TestOldStateIsNotServedUntilALeaderHasRaisedIt(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := idleAt(t, fsm.OldestServed-1)
+		leader, follower := c.Leader(), c.Follower()
+		for name, err := range map[string]error{
+			"Read":          second(follower.Read(t.Context())),
+			"Propose":       second(follower.Propose(t.Context(), create("a"), "test")),
+			"ProposeInTerm": second(leader.ProposeInTerm(t.Context(), leader.Term(), create("a"), "test")),
+		} {
+			if !errors.As(err, new(*cluster.NoQuorum)) || !strings.Contains(err.Error(), "cluster version 8") {
+				t.Errorf("%s: error = %v", name, err)
+			}
+		}
+
+		leader.Stop() // the next leader raises the version, although a voter is down
+		time.Sleep(5 * time.Second)
+		if view, err := follower.Read(t.Context()); err != nil || view.Version != fsm.OldestPeer {
+			t.Fatalf("after an election: %+v, %v", view, err)
+		}
+		mustPropose(t, follower, create("a"))
+	})
+}
+
+func TestSpacedChangesMakeOneEntryEach(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		leader := idleAt(t, fsm.ProgramVersion).Leader()
+		before := leader.Figures().LastIndex
+		for _, name := range []string{"a", "b", "c", "d"} {
+			mustPropose(t, leader, create(name))
+			time.Sleep(3 * time.Second)
+		}
+		if got := leader.Figures().LastIndex - before; got != 4 {
+			t.Errorf("four changes made %d entries", got)
+		}
+	})
+}
+
 func TestOpOfAHigherVersionNeverReachesTheLog(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, _ := bootstrapWithOldVoter(t, fsm.Version4)
-		c.WaitReady()
-		time.Sleep(3 * time.Second) // for the leader's own commands
-		leader, op := c.Leader(), fsm.DropGrant{}
+		c := idleAt(t, fsm.OldestServed)
+		leader, op := c.Leader(), fsm.DropGroup{}
 		before := leader.Figures().LastIndex
 		_, each := c.Follower().ProposeEach(t.Context(), []fsm.Op{op, op}, "test")
 		for name, err := range map[string]error{

@@ -15,7 +15,7 @@ import (
 func slowToCopy(t *testing.T, size int) *clustertest.Cluster {
 	c := clustertest.New(t, size)
 	stage(t, c.Leader(), 3, 400<<10)
-	waitBarrier(c, mustPropose(t, c.Leader(), create("kept")).Index)
+	waitStored(c, mustPropose(t, c.Leader(), create("kept")).Index)
 	return c
 }
 

@@ -33,6 +33,15 @@ func MinVersion(op Op) uint32 {
 	return need
 }
 
+// Supports returns a *[Refusal] if op needs a higher cluster version.
+func (v *View) Supports(op Op) error {
+	if need := MinVersion(op); need > max(v.Version, 1) {
+		return refusef(ErrVersion, "needs cluster version %d, the cluster is at %d; "+
+			"it rises by itself once all voters run a program that knows it", need, v.Version)
+	}
+	return nil
+}
+
 // changesUserData reports whether op changes user data, such as topics or routes. The batch with which a node joins by
 // token does not.
 func changesUserData(op Op) bool {

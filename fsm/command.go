@@ -58,6 +58,7 @@ const (
 	formatFence9  = 5
 	formatFence10 = 6
 	formatFence11 = 7
+	formatFence12 = 8
 )
 
 // MaxCommand is the largest encoded command, in bytes.
@@ -168,7 +169,9 @@ func formatOf(op Op) byte {
 		return format
 	}
 	switch {
-	case version >= Version11:
+	case version >= Version12:
+		return formatFence12
+	case version == Version11:
 		return formatFence11
 	case version == Version10:
 		return formatFence10
@@ -188,7 +191,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		return nil, fmt.Errorf("invalid size of %d bytes", len(b))
 	}
 	switch b[0] {
-	case formatMsgpack, formatFence7, formatFence8, formatFence9, formatFence10, formatFence11:
+	case formatMsgpack, formatFence7, formatFence8, formatFence9, formatFence10, formatFence11, formatFence12:
 		return b[1:], nil
 	case formatSnappy:
 		if n, err := snappy.DecodedLen(b[1:]); err == nil && n >= MaxCommand {
@@ -196,7 +199,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		}
 		return snappy.Decode(nil, b[1:])
 	}
-	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence11)
+	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence12)
 }
 
 func encodeOp(enc *codec.Encoder, op Op) error {

@@ -1,10 +1,5 @@
 package fsm
 
-import (
-	"fmt"
-	"strings"
-)
-
 // This is the table of cluster versions and the features that each one enables. The cluster version, [View.Version],
 // rises once every member's binary supports the next one, and never falls. A node must not use a feature before then,
 // because an older member could not decode it or would compute a different state.
@@ -92,71 +87,27 @@ const (
 	Version9 = 9
 
 	// Version10 is the cluster version of release v0.10.0. It adds durable queue groups: [AddGroup], [DropGroup], and the
-	// bundles between nodes that carry their events and answers. A cluster enters it with its first group; see
-	// [View.RaisedFor].
+	// bundles between nodes that carry their events and answers.
 	Version10 = 10
 
 	// Version11 is the cluster version of release v0.11.0. It adds [Policy.Receipts], and the prefetch of a queue group
-	// ([SetGroup]). A cluster enters it with the first use of either.
+	// ([SetGroup]).
 	Version11 = 11
 
-	// ProgramVersion is the newest cluster version that this binary supports.
-	ProgramVersion = Version11
+	// Version12 is the cluster version of the release after v0.14.0.
+	Version12 = 12
 
-	// AutomaticVersion is the newest cluster version that a cluster starts with, or reaches by itself.
-	AutomaticVersion = Version9
+	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.
+	ProgramVersion = Version12
+
+	// OldestServed is the oldest cluster version at which a node serves clients. It replays an older state as it is, and
+	// waits until a leader has raised the version. Code outside this package need not consider the versions below it.
+	OldestServed = Version9
+
+	// OldestPeer is the cluster version that every node beside this one must support. A leader therefore raises any lower
+	// version to it at once.
+	OldestPeer = Version11
 
 	// HistoryVersion is the first cluster version that records the change history.
 	HistoryVersion = Version3
 )
-
-// onDemand describes each version above [AutomaticVersion] for the user who asks for it.
-var onDemand = map[uint32]struct {
-	features string // a plural
-	previous string // the last release that does not support the version
-}{
-	Version10: {features: "queue groups", previous: "v0.9.0"},
-	Version11: {features: "--receipts and --prefetch", previous: "v0.10.0"},
-}
-
-// RaiseWarning returns the warning for a change that takes the cluster version from before to after. It is empty unless
-// the cluster enters a version that it would not reach by itself.
-func RaiseWarning(before, after uint32) string {
-	version, found := onDemand[after]
-	if !found || after <= before {
-		return ""
-	}
-	return fmt.Sprintf("this raises the cluster version to %d, which %s need; no node can then go back to %s",
-		after, version.features, version.previous)
-}
-
-// RaisedFor returns the state in which op would run. That is v, unless op needs a version above [AutomaticVersion], which
-// a cluster enters only for such an op: it is then a copy of v with that version. The error is a *[Refusal] if the
-// cluster's version is too low and cannot be raised.
-func (v *View) RaisedFor(op Op) (*View, error) {
-	need := MinVersion(op)
-	if need <= max(v.Version, 1) {
-		return v, nil
-	}
-	if need <= AutomaticVersion {
-		return v, refusef(ErrVersion, "this needs cluster version %d, but the cluster is at %d; upgrade all nodes first", need, v.Version)
-	}
-	var older []string
-	for _, m := range v.Members {
-		if m.Supports < need {
-			older = append(older, m.ID)
-		}
-	}
-	features := onDemand[need].features
-	if older != nil {
-		return v, refusef(ErrVersion, "%s need cluster version %d; first upgrade or remove the nodes that run an older release: %.200s",
-			features, need, strings.Join(older, ", "))
-	}
-	if v.Version < AutomaticVersion {
-		return v, refusef(ErrVersion, "%s need cluster version %d, but the cluster is at %d; start all voters on this release, "+
-			"and try again", features, need, v.Version)
-	}
-	raised := *v
-	raised.Version = need
-	return &raised, nil
-}

@@ -134,28 +134,17 @@ func TestRevertAndInverseUndoChangesOfGroups(t *testing.T) {
 	}
 }
 
-func TestOnlyADryRunAssumesVersion10AndOnlyIfAllMembersSupportIt(t *testing.T) {
+func TestGroupNeedsVersion10(t *testing.T) {
 	n := nodeForGroups(t, fsm.Version9)
-	n.mustAll(t, fsm.SetMember{Member: fsm.Member{ID: "new", Supports: 10}}, fsm.SetMember{Member: fsm.Member{ID: "old", Supports: 9}})
-	if _, _, err := n.View().Simulate(billing); !errors.Is(err, fsm.ErrVersion) || !strings.HasSuffix(err.Error(), "release: old") {
-		t.Errorf("with an older member: %v", err)
-	}
-	n.mustAll(t, fsm.DropMember{ID: "old"})
-	if after, _, err := n.View().Simulate(billing); err != nil || after.Version != 10 || n.View().Version != 9 {
+	if _, _, err := n.View().Simulate(billing); !errors.Is(err, fsm.ErrVersion) {
 		t.Errorf("dry run: %v", err)
-	}
-	if after, _, _ := n.View().Simulate(fsm.CreateTopic{Name: "x"}); after.Version != 9 {
-		t.Error("another op raises the version")
 	}
 	if err := n.op(billing).Err(); !errors.Is(err, fsm.ErrVersion) {
 		t.Errorf("applied at version 9: %v", err)
 	}
-	if _, err := nodeForGroups(t, fsm.Version8).View().RaisedFor(billing); !errors.Is(err, fsm.ErrVersion) {
-		t.Errorf("at version 8: %v", err)
-	}
 }
 
-func TestRestoreReachesVersion10OnlyForABackupOfThatVersion(t *testing.T) {
+func TestRestoreKeepsTheGroupsOfABackup(t *testing.T) {
 	for _, version := range []uint32{fsm.Version9, fsm.Version10} {
 		n := nodeForGroups(t, version)
 		declared := n.op(billing).Refused == nil
@@ -167,7 +156,7 @@ func TestRestoreReachesVersion10OnlyForABackupOfThatVersion(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		running := nodeAt(fsm.Version9).View()
+		running := nodeAt(version).View()
 		offline, err := backup.Restored(nil, fsm.CommitRestore{})
 		online, failed := fsm.CommitRestore{}.Preview(running, backup)
 		if err := errors.Join(err, failed, running.Restorable(backup)); err != nil {

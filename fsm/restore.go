@@ -45,16 +45,9 @@ type CommitRestore struct {
 	Replace bool `codec:"r,omitempty"`
 	// Copy sets [Distribution.Copy]. It needs [Version7].
 	Copy bool `codec:"c,omitempty"`
-	// Groups and Version11 make the cluster enter [Version10] and [Version11] first. [CommitRestore.For] sets them.
+	// Groups and Version11 are set only in stored commands. They need [Version10] and [Version11].
 	Groups    bool `codec:"g,omitempty"`
 	Version11 bool `codec:"v,omitempty"`
-}
-
-// For returns the op with the fields that raise the cluster to the version of backup.
-func (o CommitRestore) For(backup *View) CommitRestore {
-	o.Groups = backup.Version >= Version10
-	o.Version11 = backup.Version >= Version11
-	return o
 }
 
 // Kind implements [Op].
@@ -103,15 +96,7 @@ func (v *View) Restorable(backup *View) error {
 	if err := v.restorable(); err != nil {
 		return err
 	}
-	raised, err := v.raisedForBackup(backup)
-	if err != nil {
-		return err
-	}
-	return backup.checkCompatible(raised)
-}
-
-func (v *View) raisedForBackup(backup *View) (*View, error) {
-	return v.RaisedFor(CommitRestore{}.For(backup))
+	return backup.checkCompatible(v)
 }
 
 // Replaceable reports whether no client has changed the state, so that a restore or a join may replace it. What the nodes
@@ -176,10 +161,6 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 
 // Preview returns the state that the op would make of current, with the given backup. The error is a *[Refusal].
 func (o CommitRestore) Preview(current, backup *View) (*View, error) {
-	current, err := current.raisedForBackup(backup)
-	if err != nil {
-		return nil, err
-	}
 	d := &draft{View: *current, at: current.Index + 1 + current.Shift}
 	if _, err := o.install(d, backup); err != nil {
 		return nil, refusal(err)

@@ -24,7 +24,7 @@ import (
 // nodes at the same index write identical bytes. A snapshot uses the oldest format that can hold the state, so that
 // older binaries can read it if possible. Format 2 added routes. Format 3 added apps, distribution settings, restored
 // backups, tokens and the history. Format 4 added grants, which an older binary would silently drop. Format 5 added
-// the state of cluster version 6, such as policies. Formats 6 to 10 are any state of cluster versions 7 to 11.
+// the state of cluster version 6, such as policies. Formats 6 to 11 are any state of cluster versions 7 to 12.
 const (
 	snapshotMagic   = "floesnap"
 	formatGraph     = 1
@@ -37,7 +37,8 @@ const (
 	formatVersion9  = 8
 	formatVersion10 = 9
 	formatVersion11 = 10
-	snapshotFormat  = formatVersion11
+	formatVersion12 = 11
+	snapshotFormat  = formatVersion12
 )
 
 // ErrSnapshot is wrapped by the error for a snapshot that cannot be decoded.
@@ -211,7 +212,9 @@ func (h *snapshotHeader) facts() (facts *derive.Facts, err error) {
 
 func (h *snapshotHeader) format() uint16 {
 	switch {
-	case h.Version >= Version11:
+	case h.Version >= Version12:
+		return formatVersion12
+	case h.Version == Version11:
 		return formatVersion11
 	case h.Version == Version10:
 		return formatVersion10

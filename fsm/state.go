@@ -212,17 +212,8 @@ func (d *draft) try(op Op) (next View, result Result, err error) {
 			err = fmt.Errorf("kind %d: panic: %v", op.Kind(), p)
 		}
 	}()
-	if d.dryRun && MinVersion(op) > AutomaticVersion { // the proposer raises the version first
-		raised, err := v.RaisedFor(op)
-		if err != nil {
-			return v, Result{Refused: refusal(err)}, nil
-		}
-		d.Version = raised.Version
-	}
-	if need := MinVersion(op); need > max(d.Version, 1) {
-		detail := fmt.Sprintf("needs cluster version %d, the cluster is at %d; "+
-			"it rises by itself once all voters run a program that knows it", need, v.Version)
-		return v, Result{Refused: &Refusal{Kind: ErrVersion, Detail: detail}}, nil
+	if err := v.Supports(op); err != nil {
+		return v, Result{Refused: refusal(err)}, nil
 	}
 	if v.ClusterID == "" && op.Kind().spec().content { // Init would discard the change when it replaces the graph
 		return v, Result{Refused: &Refusal{Kind: ErrUnnamed}}, nil

@@ -132,7 +132,6 @@ func (s *backupService) readRestore(ctx context.Context, r *http.Request) (req r
 	if err != nil {
 		return req, err
 	}
-	req.commit = req.commit.For(req.state)
 	if !queryOf(r).flag("with_access") {
 		return req, nil
 	}

@@ -172,8 +172,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			params:  []param{topic.repeat()}},
 		{pattern: "POST /v1/groups", id: "addGroup", role: fsm.RoleOperate, grant: byHandler,
 			handler: withBody(s.groups.add, bodyLimit, "topic", "name"), plan: withBody(s.groups.planAdd, bodyLimit, "topic", "name"),
-			summary: "Declare a durable queue group, or set its prefetch. The first group raises the cluster version to 10, " +
-				"and the first prefetch to 11."},
+			summary: "Declare a durable queue group, or set its prefetch."},
 		{pattern: "DELETE /v1/groups", id: "removeGroup", role: fsm.RoleOperate, grant: needs(access.Manage, "topic"),
 			handler: call(s.groups.remove), plan: previewOf(s.planner, s.groups.removeOp),
 			summary: "Remove a durable queue group, and discard its backlog.",

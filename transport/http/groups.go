@@ -133,9 +133,6 @@ func (s *groupService) add(ctx context.Context, r *http.Request, req api.NewGrou
 	if req.Prefetch != nil && before.Graph.HasGroup(req.Topic, req.Name) {
 		message = fmt.Sprintf("set the prefetch of group %q of topic %q to %d", req.Name, req.Topic, *req.Prefetch)
 	}
-	if warning := fsm.RaiseWarning(before.Version, fsm.MinVersion(op)); warning != "" {
-		message += "; " + warning
-	}
 	return api.Done{Message: message}, nil
 }
 

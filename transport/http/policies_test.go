@@ -77,13 +77,12 @@ func TestPublishOnDurableTopicReportsWhatIsNotStored(t *testing.T) {
 	}
 }
 
-func TestGroupIsRefusedWhileANodeIsOlder(t *testing.T) {
+func TestGroupIsRefusedUntilAnUpgradedNodeHasLed(t *testing.T) {
 	g := apitest.EmptyGroup()
-	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.AutomaticVersion},
-		fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
-		fsm.SetMember{Member: fsm.Member{ID: "old", Incarnation: 1, Supports: fsm.AutomaticVersion}})
+	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.OldestServed},
+		fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
 	h := floehttp.New(floehttp.Config{Group: g, Nodes: &nodes{}}).Handler()
-	const group, want = `{"topic":"a","name":"g"}`, `"message":"queue groups need cluster version 10; .*older release: old"`
+	const group, want = `{"topic":"a","name":"g"}`, `"message":".*needs cluster version 10, the cluster is at 9`
 	for path, body := range map[string]string{"/v1/groups": group, "/v1/groups/plan": group, "/v1/apply": `{"script":"group add a g"}`} {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest("POST", "http://localhost"+path, strings.NewReader(body)))

@@ -214,34 +214,13 @@ func (p *replica) changeFrom(ctx context.Context, op fsm.Op, from string, submit
 	return submitted, err
 }
 
-// Propose submits op if the caller's grant and the cluster version permit it.
+// Propose submits op if the caller's grant permits it.
 func (p *replica) Propose(ctx context.Context, op fsm.Op, from string) (result fsm.Result, err error) {
 	_, err = p.changeFrom(ctx, op, from, func(ctx context.Context) (err error) {
-		if err := p.checkVersion(ctx, op); err != nil {
-			return err
-		}
 		result, err = p.Group.Propose(ctx, op, from)
 		return err
 	})
 	return result, err
-}
-
-// checkVersion refuses an op that is too new for the cluster. An older leader would ignore the fields that it does not
-// know, and so create a token without its grant.
-func (p *replica) checkVersion(ctx context.Context, op fsm.Op) error {
-	need := fsm.MinVersion(op)
-	if need < fsm.Version5 || p.View().Version >= need {
-		return nil
-	}
-	v, err := p.readAll(ctx)
-	if err != nil {
-		return err
-	}
-	_, err = v.RaisedFor(op)
-	if refusal, refused := errors.AsType[*fsm.Refusal](err); refused {
-		return errorf(api.Version, "%s", refusal.Detail)
-	}
-	return err
 }
 
 // proposedKey is the context key of the index of the request's latest proposal. That index may be ahead of the local

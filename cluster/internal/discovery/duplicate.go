@@ -64,6 +64,7 @@ func (s *Service) checkJoinList(ctx context.Context) error {
 			return runningDuplicate(p.Address, true)
 		case p.Hello.Cluster == ours:
 			found = true
+			s.refuseOlder(p.Hello)
 		default:
 			other = &OtherClusterError{Ours: ours, Theirs: p.Hello.Cluster, Address: p.Address}
 		}

@@ -93,7 +93,7 @@ func (f *fixture) setIdentity(change func(*logstore.Identity)) {
 
 // helloOf returns the hello of a healthy member, with changes.
 func helloOf(id string, changes ...func(*Hello)) Hello {
-	h := Hello{ID: id, Nonce: id, Cluster: "c", State: logstore.Member, Incarnation: 5, Address: id + ":1"}
+	h := Hello{ID: id, Nonce: id, Cluster: "c", State: logstore.Member, Incarnation: 5, Address: id + ":1", Supports: fsm.OldestPeer}
 	for _, change := range changes {
 		change(&h)
 	}

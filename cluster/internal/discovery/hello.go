@@ -43,7 +43,7 @@ type Hello struct {
 	Unverified  bool           `json:"unproven,omitempty"` // see Service.Verified
 	VoteTerm    uint64         `json:"vote_term,omitempty"`
 	Problems    []string       `json:"problems,omitempty"`
-	// Bootstrapping is set until the sender's state shows a completed bootstrap. Releases up to v0.6.0 never set it.
+	// Bootstrapping is set until the sender's state shows a completed bootstrap.
 	Bootstrapping bool `json:"bootstrapping,omitempty"`
 	// Withdrawn is the index of the latest withdrawal of access that the sender has applied.
 	Withdrawn uint64 `json:"withdrawn,omitempty"`
@@ -84,7 +84,7 @@ func (h Hello) Serves(cluster string) bool {
 }
 
 // CanStore returns nil if the sender can store a change now, and otherwise the reason. Whatever relies on a voter for a
-// majority uses this check. Releases up to v0.4.0 do not set CannotStore, and are judged by the other fields.
+// majority uses this check.
 func (h Hello) CanStore() error {
 	switch {
 	case h.CannotStore != "":

@@ -97,6 +97,9 @@ func (s *Service) tryVerify(ctx context.Context) {
 	}
 	slices.Sort(voters)
 	hellos := s.Poll(ctx, slices.Compact(voters)...)
+	for _, h := range hellos {
+		s.refuseOlder(h)
+	}
 	confirms := func(e Electorate) bool {
 		others, responded := 0, 0
 		for _, id := range e.Voters {

@@ -196,3 +196,30 @@ func TestWitnessIsStoredAfterAChangeAndLoadedForItsCluster(t *testing.T) {
 		f.want("warnings", f.logged("cannot store"), 1)
 	})
 }
+
+func TestStartIsRefusedBesideAReleaseThatIsTooOld(t *testing.T) {
+	tooOld := func(h *Hello) { h.Supports, h.Program = fsm.OldestPeer-1, "v0.10.0" }
+	for name, test := range map[string]struct {
+		version uint32
+		other   Hello
+		refused bool
+	}{
+		"voter":                  {fsm.OldestPeer - 1, helloOf("n2", tooOld), true},
+		"in the join list":       {3, helloOf("n4", tooOld), true},
+		"oldest release":         {3, helloOf("n2"), false},
+		"version already raised": {fsm.OldestPeer, helloOf("n2", tooOld), false},
+		"halted at the raise":    {3, helloOf("n2", tooOld, func(h *Hello) { h.Halted = true }), false},
+		"removed":                {3, helloOf("n4", tooOld, func(h *Hello) { h.State = logstore.Removed }), false},
+	} {
+		run(t, name, func(f *fixture) {
+			rafttest.Apply(f.t, f.State, fsm.Init{ClusterID: "c", Version: test.version})
+			f.Join = []string{"n4:1"}
+			f.serve(test.other, helloOf("n3"))
+			err := f.CheckStart(f.t.Context())
+			want := fmt.Sprintf("node %[1]s at %[1]s:1 runs floe v0.10.0", test.other.ID)
+			if (err != nil) != test.refused || err != nil && !strings.HasPrefix(err.Error(), want) {
+				f.t.Errorf("got %v", err)
+			}
+		})
+	}
+}

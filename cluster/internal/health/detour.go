@@ -10,7 +10,6 @@ import (
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/rpc"
 	"floe/cluster/wake"
-	"floe/fsm"
 )
 
 // Detour is a healthy peer that relays this node's requests to the leader when this node cannot reach or follow the
@@ -38,10 +37,7 @@ func (m *Monitor) DetourAfter(err error) *Detour {
 }
 
 // MayDetour reports whether the cluster has other nodes that could offer a detour.
-func (m *Monitor) MayDetour() bool {
-	view := m.State.View()
-	return view.Version >= fsm.Version4 && len(view.Servers) > 1
-}
+func (m *Monitor) MayDetour() bool { return len(m.State.View().Servers) > 1 }
 
 // Impairment returns the leader and a human-readable reason if this node cannot follow a leader that another node can
 // follow. Otherwise both are "".

@@ -103,19 +103,17 @@ func TestDetourLastsAsLongAsTheFault(t *testing.T) {
 
 func TestSearchForADetourDependsOnTheCluster(t *testing.T) {
 	for name, test := range map[string]struct {
-		version           uint32
 		size              int
 		nonVoter, offered bool
 		searches          int32 // in 9 rounds
 	}{
-		"older release":           {fsm.Version3, 2, false, false, 0},
-		"alone":                   {fsm.Version4, 1, false, false, 0},
-		"future voter":            {fsm.Version4, 20, false, false, 9},
-		"non-voter":               {fsm.Version4, 20, true, false, 3},
-		"non-voter with a detour": {fsm.Version4, 20, true, true, 9},
+		"alone":                   {1, false, false, 0},
+		"future voter":            {20, false, false, 9},
+		"non-voter":               {20, true, false, 3},
+		"non-voter with a detour": {20, true, true, 9},
 	} {
 		onNode(t, name, 2, 2, func(t *testing.T, n *node) {
-			rafttest.Apply(t, n.State, fsm.Init{ClusterID: "c", Instance: "i", Version: test.version})
+			rafttest.Apply(t, n.State, fsm.Init{ClusterID: "c", Instance: "i", Version: fsm.ProgramVersion})
 			rafttest.Apply(t, n.State, fsm.SetMember{Member: fsm.Member{ID: "n2", NonVoter: test.nonVoter}})
 			var servers raftnet.Servers
 			for i := range test.size {

@@ -35,7 +35,7 @@ func (l *Leader) admit(ctx context.Context, r JoinRequest) (JoinReply, error) {
 	if !l.needsToken(r) {
 		r.Token = "" // neither checked nor spent: the node's settings may still have one from an earlier cluster
 	}
-	if r.Replace && r.Incarnation == 0 && view.Version >= fsm.Version4 && l.Raft.Servers().Has(r.ID) {
+	if r.Replace && r.Incarnation == 0 && l.Raft.Servers().Has(r.ID) {
 		if err := l.removePredecessor(ctx, r); err != nil {
 			return JoinReply{}, err
 		}
@@ -114,7 +114,7 @@ func (l *Leader) add(ctx context.Context, r JoinRequest) error {
 	if err != nil {
 		return err
 	}
-	if err := l.Raft.Reconfigure(ctx, raft.AddNonvoter, raftAddress(l.View(), member)); err != nil {
+	if err := l.Raft.Reconfigure(ctx, raft.AddNonvoter, raftAddress(member)); err != nil {
 		return err
 	}
 	l.Log.Info("node added", "node", r.ID, "address", r.Address, "incarnation", r.Incarnation, "from", from)
@@ -150,13 +150,9 @@ func (r JoinRequest) origin(view *fsm.View) string {
 }
 
 func (l *Leader) checkVersion(view *fsm.View, r JoinRequest) error {
-	if r.Supports < view.Version {
+	if need := max(view.Version, fsm.OldestPeer); r.Supports < need {
 		return rpc.Refuse(rpc.CodeVersion, "the cluster is at version %d, node %s supports only %d; upgrade floe",
-			view.Version, r.ID, r.Supports)
-	}
-	if lifecycle.Generation(l.Cluster) > 0 && r.Supports < fsm.Version3 {
-		return rpc.Refuse(rpc.CodeVersion, "the cluster was recovered, and node %s runs a version without recovery "+
-			"(it supports cluster version %d of %d); upgrade floe", r.ID, r.Supports, fsm.ProgramVersion)
+			need, r.ID, r.Supports)
 	}
 	return nil
 }

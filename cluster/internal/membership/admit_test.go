@@ -43,7 +43,7 @@ func TestAdmitChecksARequestBeforeItChangesAnything(t *testing.T) {
 		"second request":   {r: second, steps: added},
 		"repeated request": {r: JoinRequest{ID: "n3", Incarnation: 7, Replace: true}},
 		"older release":    {r: JoinRequest{Supports: fsm.ProgramVersion - 1}, err: rpc.CodeVersion},
-		"oldest release":   {r: JoinRequest{Supports: 2}, version: 2, arrange: byToken},
+		"oldest release":   {r: JoinRequest{Supports: fsm.OldestPeer}, version: fsm.OldestPeer},
 		"busy":             {r: second, arrange: busy, err: rpc.CodeNotLeader},
 		"record fails":     {r: second, arrange: failing("SetMember", &fsm.Refusal{Kind: fsm.ErrStale}), steps: "SetMember", err: ": "},
 		"Raft fails":       {r: second, arrange: failing("AddNonvoter", io.EOF), steps: added, err: "EOF"},
@@ -58,11 +58,10 @@ func TestAdmitChecksARequestBeforeItChangesAnything(t *testing.T) {
 			time.AfterFunc(time.Second, func() { recorded(10)(c); c.unlock() })
 		}},
 
-		"replace":                  {r: replace, version: 4, steps: "RemoveServer n3, DropMember"},
-		"replace before version 4": {r: replace, version: 3, err: rpc.CodeDuplicate},
-		"replace no member":        {r: JoinRequest{Replace: true}},
-		"replace without a token":  {r: replace, arrange: byToken, err: rpc.CodeToken},
-		"replace without the key":  {r: replace, arrange: encrypted, err: rpc.CodeKeys},
+		"replace":                 {r: replace, steps: "RemoveServer n3, DropMember"},
+		"replace no member":       {r: JoinRequest{Replace: true}},
+		"replace without a token": {r: replace, arrange: byToken, err: rpc.CodeToken},
+		"replace without the key": {r: replace, arrange: encrypted, err: rpc.CodeKeys},
 
 		"same key":       {key: "ours", arrange: encrypted},
 		"other key":      {key: "theirs", arrange: encrypted, err: "has none of the gossip keys"},
@@ -115,7 +114,7 @@ func TestAdmitRecordsTheNodeAndItsOrigin(t *testing.T) {
 		c := newCluster(t, 5, "v").arrange(token(""))
 		c.JoinByToken = true
 		r := JoinRequest{
-			ID: "n4", Incarnation: 9, Address: "h:4", Supports: 5, Program: "p", NonVoter: true, Token: "secret", From: requester,
+			ID: "n4", Incarnation: 9, Address: "h:4", Supports: fsm.ProgramVersion, Program: "p", NonVoter: true, Token: "secret", From: requester,
 		}
 		_, err := c.admit(t.Context(), r)
 		wantError(t, err, "")
@@ -124,7 +123,7 @@ func TestAdmitRecordsTheNodeAndItsOrigin(t *testing.T) {
 		wantText(t, "log", c.log.String(), "node added")
 		address, _ := c.Book.Pick("n4")
 		record := fsm.Member{
-			ID: "n4", Incarnation: 9, Addresses: map[string][]string{"peer": {"h:4"}}, Supports: 5, Program: "p", NonVoter: true,
+			ID: "n4", Incarnation: 9, Addresses: map[string][]string{"peer": {"h:4"}}, Supports: fsm.ProgramVersion, Program: "p", NonVoter: true,
 		}
 		if got, _ := c.View().Member("n4"); !got.Equal(record) || address != "h:4" || !c.tryLock() {
 			t.Errorf("record = %+v, address = %q, or the lock is still held", got, address)
@@ -165,7 +164,7 @@ func TestKeyProofCannotBeReusedByAnotherNode(t *testing.T) {
 func TestJoinSentBeforeARemovalIsRefused(t *testing.T) {
 	for _, r := range []JoinRequest{{ID: "n2", Incarnation: 7}, {ID: "n3", Replace: true}} {
 		c := newCluster(t, 5, "vNN")
-		r.Supports, r.Applied = 5, c.LastIndex()
+		r.Supports, r.Applied = fsm.ProgramVersion, c.LastIndex()
 		_, err := c.remove(t.Context(), RemoveRequest{ID: "n2"})
 		wantError(t, err, "")
 		_, err = c.admit(t.Context(), r)

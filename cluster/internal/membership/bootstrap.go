@@ -122,11 +122,11 @@ func (j *Joiner) tryBootstrap(ctx context.Context, hellos []discovery.Hello) (do
 	if enough := j.collectPromises(ctx, others, needed); !enough {
 		return false, nil
 	}
-	version := uint32(fsm.AutomaticVersion)
+	version := uint32(fsm.ProgramVersion)
 	for _, h := range others {
 		version = min(version, h.Supports)
 	}
-	j.initialVersion.Store(version)
+	j.sharedVersion.Store(version)
 	return true, j.bootstrap()
 }
 
@@ -170,21 +170,10 @@ func (j *Joiner) WillBootstrap() bool {
 
 // InitCommand returns the first command of a cluster that this node bootstraps.
 func (j *Joiner) InitCommand() fsm.Init {
-	version := cmp.Or(j.initialVersion.Load(), fsm.AutomaticVersion)
-	op := fsm.Init{ClusterID: j.Life.Cluster(), Instance: j.Instance, Version: version, Standby: j.RouteStandby}
-	if version >= fsm.Version4 {
-		op.ExpectedVoters = j.BootstrapExpect
+	return fsm.Init{
+		ClusterID: j.Life.Cluster(), Instance: j.Instance, Standby: j.RouteStandby, ExpectedVoters: j.BootstrapExpect,
+		Version: cmp.Or(j.sharedVersion.Load(), fsm.ProgramVersion),
 	}
-	return op
-}
-
-// PinsVersion reports whether the cluster version must not be raised yet. That is the case until all the nodes that
-// --bootstrap-expect waits for have joined, because one of them may run an older release. Once false, it stays false.
-func (j *Joiner) PinsVersion(members int) bool {
-	if members >= j.BootstrapExpect {
-		j.initialVersion.Store(0)
-	}
-	return j.initialVersion.Load() != 0
 }
 
 // CheckBootstrapped returns an error until the cluster has reached the number of voters given by --bootstrap-expect. A

@@ -80,19 +80,23 @@ func TestBootstrapNeedsAllPromises(t *testing.T) {
 	}
 }
 
-func TestBootstrapAndJoinRespectTheVersionOfOlderReleases(t *testing.T) {
+func TestNodeThatIsTooOldCannotJoinAStateThatAwaitsItsRaise(t *testing.T) {
 	for version := uint32(2); version <= fsm.ProgramVersion; version++ {
-		j := &Joiner{Life: lifeIn(logstore.Joining), Settings: Settings{BootstrapExpect: 3, Instance: "i"}}
-		j.initialVersion.Store(version)
-		first := j.InitCommand()
-		if _, err := (fsm.Command{Op: first}).Encode(); err != nil || (first.ExpectedVoters != 0) != (version >= 4) {
-			t.Errorf("version %d: first command = %+v, error = %v", version, first, err)
-		}
-		recovered := &Leader{Cluster: "c#1-x"}
-		if err := recovered.checkVersion(&fsm.View{}, JoinRequest{Supports: version}); (err == nil) != (version >= 3) {
-			t.Errorf("version %d joins a recovered cluster: error = %v", version, err)
+		err := new(Leader).checkVersion(&fsm.View{Version: 2}, JoinRequest{Supports: version})
+		if (err == nil) != (version >= fsm.OldestPeer) {
+			t.Errorf("a node with version %d: error = %v", version, err)
 		}
 	}
+}
+
+func TestNewNodeExitsBesideARunningNodeThatIsTooOld(t *testing.T) {
+	old := discovery.Hello{ID: "n6", Nonce: "6", Cluster: "c", State: logstore.Member, Supports: fsm.OldestPeer - 1, Program: "v0.10.0"}
+	run(t, "start", func(t *testing.T) {
+		n := newNode(t, logstore.New, false).meet(old)
+		_, err := n.tryBegin(t.Context(), 1)
+		wantError(t, err, "runs floe v0.10.0")
+		equal(t, "requests", len(n.targets), 0)
+	})
 }
 
 func TestSmallestOfTheExpectedNodesBootstraps(t *testing.T) {
@@ -106,7 +110,7 @@ func TestSmallestOfTheExpectedNodesBootstraps(t *testing.T) {
 		"all found":          {[]any{n6, n7, errDown, newHello("n1", 5)}, nil, 2, true},
 		"one missing":        {[]any{n6, errDown}, nil, 0, false},
 		"smaller id":         {[]any{n6, n7, newHello("n4", 3)}, nil, 0, false},
-		"a cluster exists":   {[]any{n6, n7, discovery.Hello{Cluster: "c", State: logstore.Joining}}, nil, 0, false},
+		"a cluster exists":   {[]any{n6, n7, discovery.Hello{Cluster: "c", State: logstore.Joining, Supports: fsm.OldestPeer}}, nil, 0, false},
 		"--rejoin":           {[]any{n6, n7}, func(n *node) { n.Rejoin = true }, 2, true},
 		"--rejoin, one down": {[]any{n6, n7, errDown}, func(n *node) { n.Rejoin = true }, 0, false},
 		"saw a cluster":      {[]any{n6, n7}, func(n *node) { n.sawCluster.Store(true) }, 0, false},
@@ -133,8 +137,6 @@ func TestSmallestOfTheExpectedNodesBootstraps(t *testing.T) {
 			equal(t, "still collecting", n.promise.collecting, false)
 			if done {
 				equal(t, "version", n.InitCommand().Version, n6.Supports)
-				pinned := [3]bool{n.PinsVersion(2), n.PinsVersion(3), n.PinsVersion(2)}
-				equal(t, "version pinned with 2, 3 and 2 members", pinned, [3]bool{true})
 			}
 		})
 	}

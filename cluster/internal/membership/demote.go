@@ -7,7 +7,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"floe/cluster/internal/discovery"
-	"floe/fsm"
 )
 
 // With automatic removal, a dead voter's vote passes to its replacement long before the removal. Without it, a dead voter
@@ -17,12 +16,10 @@ import (
 // surplusAfter is how long a voter must be silent before demoteSurplus takes its vote.
 const surplusAfter = 2 * time.Second
 
-func (l *Leader) movesVotes() bool { return l.MoveVotes && l.View().Version >= fsm.Version7 }
-
 // demoteSurplus demotes a dead voter whose replacement has been promoted before it died. That shows in an even number of
 // voters, of which one fewer tolerate just as many failures.
 func (l *Leader) demoteSurplus(ctx context.Context, minVoters int) {
-	if !l.movesVotes() || !l.tryLock() {
+	if !l.MoveVotes || !l.tryLock() {
 		return
 	}
 	defer l.unlock()
@@ -35,7 +32,7 @@ func (l *Leader) demoteSurplus(ctx context.Context, minVoters int) {
 func (l *Leader) demotionHelpsStop(id string) bool {
 	servers := l.Raft.Servers()
 	voters := len(servers.Voters())
-	return l.View().Version >= fsm.Version7 && servers.IsVoter(id) && voters > 2 && voters%2 == 0
+	return servers.IsVoter(id) && voters > 2 && voters%2 == 0
 }
 
 // prepareStop demotes a dead voter if only half of the voters would remain without the node that is about to stop.

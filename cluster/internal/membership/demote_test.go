@@ -26,7 +26,6 @@ func TestJoinerThatHasCaughtUpTakesTheVoteOfOneDeadVoter(t *testing.T) {
 		"voter replicates": {"vjvv", func(c *fakeCluster) { delete(c.hellos, "n4") }, promoted},
 		"no quorum":        {"vjvV", func(c *fakeCluster) { c.hellos["n3"].Full = true }, ""},
 		"demotion fails":   {"vjvV", failing("DemoteVoter", io.EOF), "DemoteVoter n4"},
-		"version 6":        {"vjvV", atVersion6, promoted},
 	} {
 		run(t, name, func(t *testing.T) {
 			c := newCluster(t, fsm.ProgramVersion, test.nodes).arrange(test.arrange)
@@ -53,8 +52,6 @@ func TestDeadVoterOfAnEvenNumberIsDemotedBeforeItsRemoval(t *testing.T) {
 	}
 }
 
-func atVersion6(c *fakeCluster) { c.View().Version = fsm.Version6 }
-
 func TestStopDemotesADeadVoterOnlyIfThatSavesTheQuorum(t *testing.T) {
 	for name, test := range map[string]struct {
 		nodes   string // n2 stops
@@ -69,7 +66,6 @@ func TestStopDemotesADeadVoterOnlyIfThatSavesTheQuorum(t *testing.T) {
 		"2 of 5 remain":   {"vvVVv", nil, ""},
 		"1 of 2 remains":  {"vV", nil, ""},
 		"non-voter stops": {"vnVvv", nil, ""},
-		"version 6":       {"vvVv", atVersion6, ""},
 	} {
 		run(t, name, func(t *testing.T) {
 			c := newCluster(t, fsm.ProgramVersion, test.nodes).arrange(test.arrange)

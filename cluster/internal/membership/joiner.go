@@ -107,10 +107,9 @@ type Joiner struct {
 	// sawCluster is set, if Rejoin is, once a node in the join list has reported a cluster. This node then never
 	// bootstraps one.
 	sawCluster atomic.Bool
-	// initialVersion is set while this process bootstraps a cluster with other nodes. It is the newest cluster version
-	// that all of them support, and is reset to 0 once they have all joined.
-	initialVersion atomic.Uint32
-	survey         survey
+	// sharedVersion is the newest cluster version that the nodes support with which this process bootstraps, or 0.
+	sharedVersion atomic.Uint32
+	survey        survey
 
 	mu      sync.Mutex
 	promise promise
@@ -162,7 +161,7 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 		j.Life.ConditionChanged()
 	}
 	hellos := discovery.Responses(probes)
-	if err := j.Peers.CheckIDUnused(hellos); err != nil {
+	if err := cmp.Or(j.Peers.CheckIDUnused(hellos), discovery.CheckReleases(hellos...)); err != nil {
 		return false, err
 	}
 	problem, level := j.DescribeWait(probes, attempt), hclog.Info
@@ -243,6 +242,11 @@ func (j *Joiner) Idle(ctx context.Context) error {
 // reply to Enter to join.
 func (j *Joiner) Apply(ctx context.Context, address, requester string) (JoinReply, error) {
 	j.requester.Store(&requester)
+	if hello, err := j.Peers.HelloAt(ctx, address, j.PollTimeout); err == nil { // the request reports a failure
+		if err := discovery.CheckReleases(hello); err != nil {
+			return JoinReply{}, err
+		}
+	}
 	accepted, err := j.request(ctx, address, JoinRequest{})
 	if rpc.CodeOf(err) == rpc.CodeDuplicate {
 		err = rpc.Refuse(rpc.CodeDuplicate, "%v; if it is permanently gone, run `floe remove %s` there first",

@@ -88,35 +88,34 @@ func (l *Leader) tryLock() bool {
 func (l *Leader) unlock() { <-l.Changing }
 
 // Maintain does one round of membership upkeep: it records the voters' incarnations, promotes joining nodes and raises
-// the cluster version. It reports whether work is left. The pinsVersion parameter is [Joiner.PinsVersion].
-func (l *Leader) Maintain(ctx context.Context, view *fsm.View, pinsVersion func(members int) bool) (more bool) {
-	unfenced := l.fenceVoters(ctx, view)
+// the cluster version. It reports whether work is left.
+func (l *Leader) Maintain(ctx context.Context, view *fsm.View) (more bool) {
+	if view.Version < fsm.OldestPeer { // an older voter that is down will halt at this entry, and cannot diverge
+		l.raiseTo(ctx, fsm.OldestPeer)
+		return true
+	}
+	unfenced := l.fenceVoters(ctx)
 	joiners := l.promoteJoiners(ctx, view)
-	outdated := view.Version < fsm.AutomaticVersion
-	if outdated && !pinsVersion(len(view.Servers)) {
+	outdated := view.Version < fsm.ProgramVersion
+	if outdated && view.ExpectedVoters == 0 { // a voter that is yet to join may run an older release
 		l.raiseVersion(ctx, view)
 	}
 	return unfenced || joiners || outdated
 }
 
 // raftAddress returns the address to give a member in Raft's configuration.
-func raftAddress(view *fsm.View, m fsm.Member) raft.ServerAddress {
-	if view.Version < fsm.Version5 {
-		return raftnet.MemberAddress(m.ID, 0)
-	}
-	return raftnet.MemberAddress(m.ID, m.Incarnation)
-}
+func raftAddress(m fsm.Member) raft.ServerAddress { return raftnet.MemberAddress(m.ID, m.Incarnation) }
 
 // fenceVoters adds the incarnation to each voter's Raft address that lacks one, so that a later node with the same id
 // cannot act as that voter. Such addresses exist after an upgrade, and for the first node of a new or recovered
 // cluster. It waits until the cluster has two nodes, and reports whether work is left.
-func (l *Leader) fenceVoters(ctx context.Context, view *fsm.View) (more bool) {
+func (l *Leader) fenceVoters(ctx context.Context) (more bool) {
 	if !l.tryLock() {
 		return true
 	}
 	defer l.unlock()
 	servers := l.Raft.Servers()
-	if view.Version < fsm.Version5 || len(servers) == 1 {
+	if len(servers) == 1 {
 		return false
 	}
 	for _, id := range servers.Voters() {
@@ -128,7 +127,7 @@ func (l *Leader) fenceVoters(ctx context.Context, view *fsm.View) (more bool) {
 			more = true
 			continue
 		}
-		if err := l.Raft.Reconfigure(ctx, raft.AddVoter, raftAddress(view, member)); err != nil {
+		if err := l.Raft.Reconfigure(ctx, raft.AddVoter, raftAddress(member)); err != nil {
 			return true
 		}
 		l.Log.Debug("incarnation recorded in the Raft configuration", "node", id, "incarnation", member.Incarnation)
@@ -148,7 +147,7 @@ func (l *Leader) promoteJoiners(ctx context.Context, view *fsm.View) (joiners bo
 			joiners = true
 			continue
 		}
-		if dead := l.votersBlockingPromotion(); dead != nil && !l.movesVotes() {
+		if dead := l.votersBlockingPromotion(); dead != nil && !l.MoveVotes {
 			problem = fmt.Sprintf("new nodes are not promoted while the voters %s don't answer: "+
 				"start them, or floe remove those that are permanently gone", strings.Join(dead, ", "))
 			return true
@@ -195,13 +194,13 @@ func (l *Leader) promote(ctx context.Context, id string) {
 	if servers := l.Raft.Servers(); servers.IsVoter(id) || !servers.Has(id) || !l.Raft.Leads() {
 		return
 	}
-	if l.movesVotes() {
+	if l.MoveVotes {
 		// The demotion comes first, because the promotion makes the node ready, and the next voter may then be stopped.
 		if ok := l.demoteOneDead(ctx); !ok {
 			return
 		}
 	}
-	if err := l.Raft.Reconfigure(ctx, raft.AddVoter, raftAddress(view, member)); err != nil {
+	if err := l.Raft.Reconfigure(ctx, raft.AddVoter, raftAddress(member)); err != nil {
 		l.Log.Warn("node not promoted", "node", id, "error", err)
 		return
 	}
@@ -217,7 +216,7 @@ func (l *Leader) raiseVersion(ctx context.Context, view *fsm.View) {
 		}
 	}
 	hellos := l.Peers.Poll(ctx, raftnet.Applied(view).IDs()...)
-	lowest := uint32(fsm.AutomaticVersion)
+	lowest := uint32(fsm.ProgramVersion)
 	for _, s := range view.Servers {
 		if h, ok := hellos[s.ID]; ok {
 			lowest = min(lowest, h.Supports)
@@ -226,8 +225,12 @@ func (l *Leader) raiseVersion(ctx context.Context, view *fsm.View) {
 		}
 	}
 	if lowest > view.Version {
-		if _, err := l.Propose(ctx, fsm.RaiseVersion{Version: lowest}, "node "+l.ID); err != nil {
-			l.Log.Warn("cluster version not raised", "version", lowest, "error", err)
-		}
+		l.raiseTo(ctx, lowest)
+	}
+}
+
+func (l *Leader) raiseTo(ctx context.Context, version uint32) {
+	if _, err := l.Propose(ctx, fsm.RaiseVersion{Version: version}, "node "+l.ID); err != nil {
+		l.Log.Warn("cluster version not raised", "version", version, "error", err)
 	}
 }

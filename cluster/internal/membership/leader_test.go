@@ -49,7 +49,7 @@ func TestMaintainFencesVotersAndPromotesJoiners(t *testing.T) {
 		run(t, name, func(t *testing.T) {
 			c := newCluster(t, fsm.ProgramVersion, test.nodes).arrange(test.arrange)
 			c.Problems.Set("promotion", "from an earlier round")
-			equal(t, "work left", c.Maintain(t.Context(), c.View(), nil), !test.done)
+			equal(t, "work left", c.Maintain(t.Context(), c.View()), !test.done)
 			c.wantSteps(test.steps)
 			wantText(t, "log", c.log.String(), test.log)
 			wantText(t, "problem", c.Problems.Texts()["promotion"], test.problem)
@@ -57,17 +57,17 @@ func TestMaintainFencesVotersAndPromotesJoiners(t *testing.T) {
 	}
 }
 
-func TestIncarnationsEnterTheConfigurationFromVersion5(t *testing.T) {
-	for version, want := range map[uint32]string{4: "AddVoter n2", 5: "AddVoter n1:7, AddVoter n2:7"} {
-		c := newCluster(t, version, "vj")
-		c.bare["n1"] = true
-		c.Maintain(t.Context(), c.View(), func(int) bool { return true })
-		c.wantSteps(want)
+func TestVersionRisesToTheOldestPeersAtOnce(t *testing.T) {
+	for version := uint32(1); version < fsm.OldestPeer; version++ {
+		c := newCluster(t, version, "vvVj")
+		equal(t, "work left", c.Maintain(t.Context(), c.View()), true)
+		equal(t, "version", c.View().Version, fsm.OldestPeer)
+		equal(t, "steps", len(c.steps), 1)
 	}
 }
 
 func TestVersionRisesToWhatAllVotersAndReachableNodesSupport(t *testing.T) {
-	const old, newest = 3, fsm.AutomaticVersion
+	const old, newest = fsm.OldestPeer, fsm.ProgramVersion
 	recordedOld := func(c *fakeCluster) {
 		c.apply(fsm.SetMember{Member: fsm.Member{ID: "n2", Incarnation: 7, Supports: old}})
 	}
@@ -78,7 +78,8 @@ func TestVersionRisesToWhatAllVotersAndReachableNodesSupport(t *testing.T) {
 		log     string
 	}{
 		"all upgraded":           {"vvn", nil, newest, ""},
-		"non-voter in between":   {"vn", func(c *fakeCluster) { c.hellos["n2"].Supports = 4 }, 4, ""},
+		"non-voter downgraded":   {"vn", func(c *fakeCluster) { c.hellos["n2"].Supports = old }, old, ""},
+		"bootstrapping":          {"v", func(c *fakeCluster) { c.View().ExpectedVoters = 3 }, old, ""},
 		"voter downgraded":       {"vv", func(c *fakeCluster) { c.hellos["n2"].Supports = old }, old, ""},
 		"voter without a hello":  {"vvv", func(c *fakeCluster) { delete(c.hellos, "n2") }, old, ""},
 		"voter does not follow":  {"vvv", func(c *fakeCluster) { c.lost["n2"] = true }, old, ""},
@@ -89,7 +90,7 @@ func TestVersionRisesToWhatAllVotersAndReachableNodesSupport(t *testing.T) {
 	} {
 		run(t, name, func(t *testing.T) {
 			c := newCluster(t, old, test.nodes).arrange(test.arrange)
-			equal(t, "work left", c.Maintain(t.Context(), c.View(), func(int) bool { return false }), true)
+			equal(t, "work left", c.Maintain(t.Context(), c.View()), true)
 			equal(t, "version", c.View().Version, test.want)
 			equal(t, "proposed", len(c.steps) > 0, test.want != old || test.log != "")
 			wantText(t, "log", c.log.String(), test.log)

@@ -55,7 +55,7 @@ func newNode(t *testing.T, state logstore.Phase, rejoin bool, replies ...any) *n
 	peers := &discovery.Service{
 		Process: self, Life: life, State: replica, Book: book, Witness: discovery.NewWitness(nil),
 		RPC:  &rpc.Endpoint{ID: "n5", Life: life, State: replica, Book: book, Transport: n},
-		Raft: func() *raftnet.Raft { return nil }, Self: func() discovery.Hello { return discovery.Hello{ID: "n5"} },
+		Raft: func() *raftnet.Raft { return nil }, Self: func() discovery.Hello { return discovery.Hello{ID: "n5", Supports: fsm.ProgramVersion} },
 		StoredIndex: func() (uint64, error) { return 0, nil },
 	}
 	n.Joiner = &Joiner{
@@ -94,11 +94,11 @@ func (n *node) meet(hellos ...any) *node {
 }
 
 func memberHello(id string) discovery.Hello {
-	return discovery.Hello{ID: id, Nonce: "of " + id, Cluster: "c", State: logstore.Member, Leader: "n1"}
+	return discovery.Hello{ID: id, Nonce: "of " + id, Cluster: "c", State: logstore.Member, Leader: "n1", Supports: fsm.OldestPeer}
 }
 
 func newHello(id string, expect int) discovery.Hello {
-	return discovery.Hello{ID: id, Nonce: "of " + id, State: logstore.New, Expect: expect, Supports: fsm.Version4}
+	return discovery.Hello{ID: id, Nonce: "of " + id, State: logstore.New, Expect: expect, Supports: fsm.OldestPeer}
 }
 
 func (n *node) Call(ctx context.Context, target, method string, body []byte) ([]byte, error) {

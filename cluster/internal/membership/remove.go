@@ -33,9 +33,8 @@ type RemoveRequest struct {
 }
 
 // drop returns the op that deletes the node's record.
-func (r RemoveRequest) drop(view *fsm.View) fsm.DropMember {
-	unplanned := r.Unplanned || r.replace || r.automatic
-	return fsm.DropMember{ID: r.ID, Unplanned: unplanned && view.Version >= fsm.Version8}
+func (r RemoveRequest) drop() fsm.DropMember {
+	return fsm.DropMember{ID: r.ID, Unplanned: r.Unplanned || r.replace || r.automatic}
 }
 
 // Removal is the reply to a RemoveRequest. See cluster.Removal.
@@ -60,7 +59,7 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 		return Removal{}, rpc.Refuse(rpc.CodeUnknownNode, "node %s has joined again since this request was made", r.ID)
 	case servers.Has(r.ID):
 	case known, slices.Contains(l.View().Departed, r.ID): // Raft has removed it, but the state still lists it
-		_, err := l.Propose(ctx, r.drop(l.View()), r.From)
+		_, err := l.Propose(ctx, r.drop(), r.From)
 		return Removal{}, err
 	default:
 		return Removal{}, unknownNode(r.ID)
@@ -96,7 +95,7 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 		return Removal{}, err
 	}
 	l.Log.Info("node removed", "node", r.ID, "online", online, "forced", r.Force, "from", r.From)
-	if _, err := l.Propose(ctx, r.drop(l.View()), r.From); err != nil {
+	if _, err := l.Propose(ctx, r.drop(), r.From); err != nil {
 		l.Log.Warn("cannot delete the record of a removed node", "node", r.ID, "error", err)
 	}
 	if online && !r.Leave {

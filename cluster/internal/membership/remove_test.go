@@ -164,9 +164,8 @@ type deposedUntil struct {
 
 func (d deposedUntil) Leads() bool { return time.Now().Before(d.from) || time.Now().After(d.until) }
 
-func TestRemovalWithoutAnOperatorIsMarkedFromVersion8(t *testing.T) {
+func TestRemovalWithoutAnOperatorIsMarked(t *testing.T) {
 	for r, want := range map[RemoveRequest]bool{{Leave: true}: false, {Unplanned: true}: true, {replace: true}: true, {automatic: true}: true} {
-		equal(t, "at version 8", r.drop(&fsm.View{Version: fsm.Version8}).Unplanned, want)
-		equal(t, "at version 7", r.drop(&fsm.View{Version: fsm.Version7}).Unplanned, false)
+		equal(t, "unplanned", r.drop().Unplanned, want)
 	}
 }

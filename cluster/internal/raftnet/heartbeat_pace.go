@@ -55,7 +55,7 @@ func (g *Gate) Follows(id string) bool {
 
 // heartbeatDue returns when a follower's next heartbeat is due, given when the last request to it was sent.
 func (g *Gate) heartbeatDue(id string, sent time.Time) time.Time {
-	if view := g.State.View(); view.Version >= fsm.Version4 && NeverVotes(view, id) {
+	if NeverVotes(g.State.View(), id) {
 		return sent.Add(Patience(g.election) / 2)
 	}
 	period := g.election / 3

@@ -4,8 +4,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"floe/fsm"
 )
 
 // Raft tells followers about a commit with the next entries, or after CommitTimeout. A hint tells them at once. It is
@@ -107,7 +105,7 @@ func (g *Gate) watchRequest(id string, r *raft.AppendEntriesRequest) func(accept
 	ticket, v := g.Reads.Newest(), g.Visibility.Load()
 	index := r.PrevLogEntry + uint64(len(r.Entries))
 	replicates := index > 0 && !isHint(r)
-	if replicates && v != nil && v.Term == r.Term && g.State.View().Version >= fsm.Version4 {
+	if replicates && v != nil && v.Term == r.Term {
 		r.LeaderCommitIndex = max(r.LeaderCommitIndex, v.lastCommitted())
 	}
 	return func(accepted bool, err error) {

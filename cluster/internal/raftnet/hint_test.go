@@ -42,16 +42,8 @@ func TestOnlyAcceptedRequestsCountAsProgress(t *testing.T) {
 }
 
 func TestResentRequestGetsTheNewestCommitIndex(t *testing.T) {
-	for _, tc := range []struct {
-		version    uint32
-		term, want uint64
-	}{{4, 5, 9}, {3, 5, 2}, {4, 4, 2}} {
-		g, v := &Gate{State: fsm.New(fsm.Config{}), Reads: newReads()}, NewVisibility(5, time.Second)
-		data, err := fsm.Command{Op: fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: tc.version}}.Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
-		g.State.Apply(&raft.Log{Index: 1, Data: data})
+	for _, tc := range []struct{ term, want uint64 }{{5, 9}, {4, 2}} {
+		g, v := &Gate{Reads: newReads()}, NewVisibility(5, time.Second)
 		v.Committed(9, time.Now())
 		g.Visibility.Store(v)
 		r := &raft.AppendEntriesRequest{Term: tc.term, PrevLogEntry: 2, LeaderCommitIndex: 2, Entries: []*raft.Log{{Index: 3}}}

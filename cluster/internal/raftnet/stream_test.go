@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"syscall"
 	"testing"
 	"time"
 
@@ -53,8 +54,8 @@ func TestStreamsConnectOnlyToTheIntendedIncarnation(t *testing.T) {
 				t.Errorf("read from a connection for %s: %v", member, err)
 			}
 		}
-		if _, err := dial("n2").Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-			t.Errorf("read from a connection that no instance takes = %v, want EOF", err)
+		if _, err := dial("n2").Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) { // closed with its label unread
+			t.Errorf("read from a connection that no instance takes = %v, want a reset", err)
 		}
 		streams.Stop()
 		for _, member := range []raft.ServerAddress{"n2:7", "n3:7"} {

@@ -33,7 +33,6 @@ type Replica struct {
 // AppliedEntry is the last entry applied.
 type AppliedEntry struct {
 	Index, Term uint64
-	At          time.Time
 }
 
 // New wraps a state for a Raft instance. The snapshot parameter is the index of the newest snapshot.
@@ -68,7 +67,7 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	r.marks.SetCurrent(r.View())
 	last := logs[len(logs)-1]
 	r.seen = last.Index
-	r.Latest.Store(&AppliedEntry{Index: last.Index, Term: last.Term, At: time.Now()})
+	r.Latest.Store(&AppliedEntry{Index: last.Index, Term: last.Term})
 	r.Advanced.Notify()
 	return answers
 }

@@ -10,11 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/lifecycle"
-	"floe/cluster/logstore"
-	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 )
 
@@ -72,17 +68,6 @@ func TestCallsAreBoundToCertificates(t *testing.T) {
 	for _, from := range []net.Addr{certified{at, "n3"}, at} {
 		if _, err := n.Serve(t.Context(), from, "m", request("n3", "c", nil)); CodeOf(err) != CodeUnknownMethod {
 			t.Errorf("got %v", err)
-		}
-	}
-}
-
-func TestLabelIsSentFromVersion3(t *testing.T) {
-	for version := uint32(2); version <= fsm.ProgramVersion; version++ {
-		e := &Endpoint{State: fsm.New(fsm.Config{}), Life: lifecycle.NewMachine("", logstore.Identity{ClusterID: "c"}, false)}
-		data, err := fsm.Command{Op: fsm.Init{ClusterID: "c", Instance: "i", Version: version}}.Encode()
-		e.State.Apply(&raft.Log{Index: 1, Data: data})
-		if label := e.label("n2"); err != nil || (label != nil) != (version >= 3) {
-			t.Errorf("version %d: label = %q, error = %v", version, label, err)
 		}
 	}
 }

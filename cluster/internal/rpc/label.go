@@ -1,18 +1,13 @@
 package rpc
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"floe/cluster/internal/lifecycle"
-	"floe/fsm"
 )
 
 // A new member, or a node of another cluster, may take over the address of a dead voter, and Raft would count its
@@ -23,14 +18,9 @@ import (
 // labelTag is the first byte of a label; a length byte and "id@cluster" follow. No call or Raft request starts with it.
 const labelTag = 0xe7
 
-// label returns the label for a member, given as an id or as "id:incarnation". It returns nil while the cluster may
-// contain an older release that does not understand labels.
+// label returns the label for a member, given as an id or as "id:incarnation".
 func (e *Endpoint) label(member string) []byte {
-	cluster, fenced := e.Life.Cluster(), strings.Contains(member, ":")
-	if e.State.View().Version < fsm.Version3 && lifecycle.Generation(cluster) == 0 && !fenced {
-		return nil
-	}
-	return appendString([]byte{labelTag}, member+"@"+cluster)
+	return appendString([]byte{labelTag}, member+"@"+e.Life.Cluster())
 }
 
 func (e *Endpoint) checkLabel(label string) error {
@@ -62,14 +52,10 @@ func (e *Endpoint) stripLabel(request []byte) ([]byte, error) {
 
 // SendLabel writes the label at the start of a Raft connection to member.
 func (e *Endpoint) SendLabel(conn net.Conn, member raft.ServerAddress, timeout time.Duration) error {
-	label := e.label(string(member))
-	if label == nil {
-		return nil
-	}
 	if err := conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
-	if _, err := conn.Write(label); err != nil {
+	if _, err := conn.Write(e.label(string(member))); err != nil {
 		return err
 	}
 	return conn.SetWriteDeadline(time.Time{})
@@ -77,46 +63,37 @@ func (e *Endpoint) SendLabel(conn net.Conn, member raft.ServerAddress, timeout t
 
 // ExpectLabel wraps an accepted Raft connection so that its reads fail if it is meant for another node.
 func (e *Endpoint) ExpectLabel(conn net.Conn) net.Conn {
-	return &labelledConn{conn, sync.OnceValues(func() (io.Reader, error) { return e.readLabel(conn) })}
+	return &labelledConn{conn, sync.OnceValue(func() error { return e.readLabel(conn) })}
 }
 
 type labelledConn struct {
 	net.Conn
-	payload func() (io.Reader, error)
+	checkLabel func() error
 }
 
 func (c *labelledConn) Read(b []byte) (int, error) {
-	r, err := c.payload()
-	if err != nil {
+	if err := c.checkLabel(); err != nil {
 		return 0, err
 	}
-	return r.Read(b)
+	return c.Conn.Read(b)
 }
 
-// readLabel checks the label of a connection and returns a reader for the rest. The label is optional, except in a
-// recovered cluster: there Raft would otherwise accept a higher term, and entries, from a node of the old cluster.
-func (e *Endpoint) readLabel(conn net.Conn) (io.Reader, error) {
+// readLabel reads and checks the label of a connection.
+func (e *Endpoint) readLabel(conn net.Conn) error {
 	head := make([]byte, 2)
-	if _, err := io.ReadFull(conn, head[:1]); err != nil {
-		return nil, err
+	if _, err := io.ReadFull(conn, head); err != nil {
+		return err
 	}
 	if head[0] != labelTag {
-		if lifecycle.Generation(e.Life.Cluster()) > 0 {
-			return nil, fmt.Errorf("%s belongs to this cluster from before its recovery, or to another cluster",
-				conn.RemoteAddr())
-		}
-		return io.MultiReader(bytes.NewReader(head[:1]), conn), nil
-	}
-	if _, err := io.ReadFull(conn, head[1:]); err != nil {
-		return nil, err
+		return fmt.Errorf("%s does not name the node that it expects", conn.RemoteAddr())
 	}
 	label := make([]byte, head[1])
 	if _, err := io.ReadFull(conn, label); err != nil {
-		return nil, err
+		return err
 	}
 	if e.checkLabel(string(label)) != nil {
-		return nil, fmt.Errorf("%s expects %q at this node's address; "+
+		return fmt.Errorf("%s expects %q at this node's address; "+
 			"if that node is permanently gone, remove it from its cluster with floe remove", conn.RemoteAddr(), label)
 	}
-	return conn, nil
+	return nil
 }

@@ -34,36 +34,35 @@ func endpoint(t *testing.T, id, cluster string, version uint32) *Endpoint {
 
 func TestRaftConnectionReachesOnlyTheNodeInItsLabel(t *testing.T) {
 	for name, test := range map[string]struct {
-		version  uint32
 		from, to string // clusters
 		member   raft.ServerAddress
 		accepted bool
 	}{
-		"any incarnation":                  {5, "c", "c", "n2", true},
-		"this incarnation":                 {5, "c", "c", "n2:7", true},
-		"older incarnation":                {5, "c", "c", "n2:6", false},
-		"newer incarnation":                {5, "c", "c", "n2:70", false},
-		"other node":                       {3, "c", "c", "n3", false},
-		"other cluster":                    {5, "d", "c", "n2:7", false},
-		"no cluster":                       {5, "c", "", "n2", false},
-		"no label":                         {2, "c", "c", "n3", true},
-		"configuration ahead of the state": {2, "c", "c", "n2:6", false},
-		"recovered":                        {2, "c#1-x", "c#1-x", "n2", true},
-		"before the recovery":              {5, "c", "c#1-x", "n2", false},
-		"before the recovery, no label":    {2, "c", "c#1-x", "n2", false},
+		"any incarnation":     {"c", "c", "n2", true},
+		"this incarnation":    {"c", "c", "n2:7", true},
+		"older incarnation":   {"c", "c", "n2:6", false},
+		"newer incarnation":   {"c", "c", "n2:70", false},
+		"other node":          {"c", "c", "n3", false},
+		"other cluster":       {"d", "c", "n2:7", false},
+		"no cluster":          {"c", "", "n2", false},
+		"no label":            {"c", "c", "", false},
+		"recovered":           {"c#1-x", "c#1-x", "n2", true},
+		"before the recovery": {"c", "c#1-x", "n2", false},
 	} {
 		virtual.Test(t, func(t *testing.T) {
 			near, far := net.Pipe()
-			sender := endpoint(t, "n1", test.from, test.version)
+			sender := endpoint(t, "n1", test.from, fsm.ProgramVersion)
 			go func() {
 				defer near.Close()
-				if err := sender.SendLabel(near, test.member, time.Second); err != nil {
-					t.Errorf("%s: %v", name, err)
+				if test.member != "" {
+					if err := sender.SendLabel(near, test.member, time.Second); err != nil {
+						t.Errorf("%s: %v", name, err)
+					}
 				}
 				time.Sleep(time.Minute) // the label's deadline must not apply to requests
 				_, _ = near.Write([]byte("request"))
 			}()
-			got, err := io.ReadAll(endpoint(t, "n2", test.to, test.version).ExpectLabel(far))
+			got, err := io.ReadAll(endpoint(t, "n2", test.to, fsm.ProgramVersion).ExpectLabel(far))
 			if (err == nil) != test.accepted || (string(got) == "request") != test.accepted {
 				t.Errorf("%s: read %q, %v", name, got, err)
 			}

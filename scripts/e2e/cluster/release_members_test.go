@@ -40,7 +40,7 @@ func wantSavedState(t *testing.T, dir string, nodes ...*floetest.Node) {
 	for _, n := range nodes {
 		waitUntil(t, "current cluster version", func() bool {
 			s, err := n.Status()
-			return err == nil && s.ClusterVersion == fsm.AutomaticVersion
+			return err == nil && s.ClusterVersion == fsm.ProgramVersion
 		})
 		if got, want := stateText(t, n), harness.ReadFile(t, filepath.Join(dir, "content.txt")); got != want {
 			t.Errorf("node %s: state is\n%s\nwant\n%s", n.ID, got, want)
@@ -104,7 +104,7 @@ func TestReleaseRestoredDirectoriesStart(t *testing.T) {
 			if _, got, _ := strings.Cut(stateText(t, n), "\n"); got != want {
 				t.Errorf("node %s: restored\n%s\nwant\n%s", n.ID, got, want)
 			}
-			n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.AutomaticVersion })
+			n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
 		}
 		checkGrantHolds(t, c.Nodes[2], original)
 	})

@@ -157,7 +157,7 @@ func TestReleaseDataLoads(t *testing.T) {
 			if got := stateText(t, n); got != string(want) {
 				t.Errorf("%s, node %s: state is\n%s\nwant\n%s", r.name, n.ID, got, want)
 			}
-			n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.AutomaticVersion })
+			n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
 		}
 		checkGrantHolds(t, c.Nodes[2], dir)
 		c.Nodes[1].Must("create", "made-today")
@@ -477,7 +477,7 @@ func rollingUpgrade(t *testing.T, old string) {
 		swap(n, current)
 	}
 	for _, n := range c.Nodes {
-		n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.AutomaticVersion })
+		n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
 	}
 	made := load.stop()
 	for _, n := range c.Nodes {

@@ -19,7 +19,7 @@ type Plan struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Refusal is set if the removal would be refused because it widens access.
 	Refusal string `json:"refusal,omitempty"`
-	// RaisesVersion is true if the change raises the cluster version, so that no node can go back to an older release.
+	// RaisesVersion is false. The cluster version rises by itself, and not through a change.
 	RaisesVersion bool `json:"raises_version,omitempty"`
 	// Takeover is set for a restore that may affect another cluster's RMR applications, if the request asks for it.
 	Takeover *Takeover `json:"takeover,omitempty"`
@@ -33,10 +33,10 @@ type Gain struct {
 	Text string `json:"text"`
 }
 
-// NeedsConsent reports whether the change widens access, raises the cluster version, or may discard acknowledged durable events.
+// NeedsConsent reports whether the change widens access, or may discard acknowledged durable events.
 func (p Plan) NeedsConsent() bool {
 	durable := func(l Loss) bool { return l.Discarded != nil && l.Discarded.Durable }
-	return len(p.Gains)+len(p.AtRisk) > 0 || p.RaisesVersion || slices.ContainsFunc(p.Losses, durable)
+	return len(p.Gains)+len(p.AtRisk) > 0 || slices.ContainsFunc(p.Losses, durable)
 }
 
 // DurabilityWarning returns the warning for a link from a durable topic to an ordinary one.

@@ -152,7 +152,7 @@ type Applied struct {
 	AtRisk []Discarded `json:"at_risk,omitempty"`
 	// Gains lists the principals that gain access.
 	Gains []Gain `json:"gains,omitempty"`
-	// RaisesVersion is true if the change raises the cluster version; see [Plan].
+	// RaisesVersion is false; see [Plan].
 	RaisesVersion bool `json:"raises_version,omitempty"`
 	// Refusal is set in a dry run if the real apply would be refused because removing a grant widens access.
 	Refusal string `json:"refusal,omitempty"`

@@ -13,14 +13,12 @@ func (c *Client) Groups(ctx context.Context, topics ...string) (api.Groups, erro
 	return get[api.Groups](ctx, c, "/v1/groups", url.Values{"topic": topics})
 }
 
-// AddGroup declares a durable queue group on a durable topic, unless the group exists. A cluster's first group raises the
-// cluster version to 10.
+// AddGroup declares a durable queue group on a durable topic, unless the group exists.
 func (c *Client) AddGroup(ctx context.Context, topic, name string) error {
 	return c.addGroup(ctx, api.NewGroup{Topic: topic, Name: name})
 }
 
 // SetGroup is like [Client.AddGroup], but also sets the group's prefetch; 0 removes it. An existing group keeps its backlog.
-// A cluster's first prefetch raises the cluster version to 11.
 func (c *Client) SetGroup(ctx context.Context, topic, name string, prefetch int) error {
 	return c.addGroup(ctx, api.NewGroup{Topic: topic, Name: name, Prefetch: &prefetch})
 }

@@ -14,7 +14,6 @@ func (c *Client) Policies(ctx context.Context) ([]api.Policy, error) {
 }
 
 // SetPolicy adds a policy, or replaces the one that has its pattern. It returns the policy with its defaults.
-// A cluster's first policy with receipts raises the cluster version to 11.
 func (c *Client) SetPolicy(ctx context.Context, p api.Policy) (api.Policy, error) {
 	if err := checkText(p.Pattern); err != nil {
 		return api.Policy{}, err

@@ -92,7 +92,7 @@ func (i *importer) inherit(ctx context.Context, p *predecessor) error {
 func (i *importer) proposeState(ctx context.Context, p *predecessor, content []byte) error {
 	const partSize = 256 << 10
 	from := fmt.Sprintf(inheritedFrom, p.Cluster, p.Index)
-	commit := fsm.CommitRestore{Restore: rand.Uint64(), Access: true, Copy: p.state.Distribution.Copy}.For(p.state)
+	commit := fsm.CommitRestore{Restore: rand.Uint64(), Access: true, Copy: p.state.Distribution.Copy}
 	for part := range slices.Chunk(content, partSize) {
 		if _, err := i.Propose(ctx, fsm.StageRestore{Restore: commit.Restore, Part: commit.Parts, Data: part}, from); err != nil {
 			return err

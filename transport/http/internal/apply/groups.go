@@ -136,11 +136,7 @@ func (g *graphPlan) dropGroups() {
 	}
 }
 
-// exportGroups returns no file for a cluster that has never had a group, whose export older releases can then read.
 func exportGroups(v *fsm.View) []api.File {
-	if v.Version < fsm.Version10 {
-		return nil
-	}
 	var text []byte
 	for t := range v.Graph.All() {
 		groups := slices.DeleteFunc(slices.Clone(t.Subscriptions), func(s topics.Subscription) bool { return s.Group == "" })

@@ -239,7 +239,6 @@ func (p *applyPlan) transition() plan.Transition {
 // removes a grant. A dry run only notes the refusal, so that it can still show the diff.
 func (p *applyPlan) report(harm api.Plan) error {
 	p.out.Losses, p.out.AtRisk, p.out.Gains = harm.Losses, harm.AtRisk, harm.Gains
-	p.out.RaisesVersion = harm.RaisesVersion
 	p.out.Warnings = append(p.out.Warnings, harm.Warnings[:min(len(harm.Warnings), maxWarnings)]...)
 	if p.req.AllowWidening {
 		return nil

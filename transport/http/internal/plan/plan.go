@@ -50,10 +50,6 @@ func (t Transition) Plan(ctx context.Context) api.Plan {
 // Harm is like Plan, but omits Changes.
 func (t Transition) Harm(ctx context.Context) api.Plan {
 	p := api.Plan{Losses: t.Losses(ctx), AtRisk: t.atRisk(ctx)}
-	if warning := fsm.RaiseWarning(t.Before.Version, t.After.Version); warning != "" {
-		p.RaisesVersion = true
-		p.Warnings = append(p.Warnings, warning)
-	}
 	if ctx.Err() != nil {
 		p.Warnings = append(p.Warnings, "there was no time to count all queued events; try a longer --timeout")
 	}

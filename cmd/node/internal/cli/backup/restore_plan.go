@@ -64,8 +64,7 @@ func restoreIntoNew(ctx context.Context, s *command.Session, c *command.Call, fi
 		}
 		return err
 	}
-	mayWarn := c.Bool("with-access") || file.header.ClusterVersion > fsm.AutomaticVersion
-	err = s.RunFlow(c, command.Flow{Plan: plan, AlwaysPlans: mayWarn, Commit: commit})
+	err = s.RunFlow(c, command.Flow{Plan: plan, AlwaysPlans: c.Bool("with-access"), Commit: commit})
 	return restored, err
 }
 

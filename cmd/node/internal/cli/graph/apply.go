@@ -132,7 +132,7 @@ func planApply(ctx context.Context, s *command.Session, c *command.Call, req *ap
 	if err != nil {
 		return command.Preview{}, err
 	}
-	plan := api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Gains: would.Gains, RaisesVersion: would.RaisesVersion}
+	plan := api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Gains: would.Gains}
 	if !plan.NeedsConsent() {
 		return command.Preview{}, nil
 	}

@@ -32,10 +32,7 @@ event, so deploy that first. TOPIC is a name, not a pattern. If the group exists
 nothing changes, except that --prefetch sets its prefetch and keeps its backlog.
 
 A prefetch spreads slow jobs over all workers: each node then sends at most N
-unanswered events for each worker, instead of 256 in all.
-
-The first group raises the cluster version to 10, after which no node can go back
-to v0.9.0. The first prefetch raises it to 11, which rules out v0.10.0 too.`,
+unanswered events for each worker, instead of 256 in all.`,
 			Flags: func(f *pflag.FlagSet) {
 				command.AddPlanFlags(f)
 				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, math.MinInt32, math.MaxInt32), "prefetch",

@@ -39,8 +39,7 @@ subscriber throws an exception, and repeated without end if a group's workers fa
 on it. Settings that are not given return to their defaults.
 
 With --receipts, floe answers each NATS request to these topics itself, so
-js.Publish works, and no subscriber can reply. The first use raises the cluster
-version to 11, after which no node can go back to v0.10.0.`,
+js.Publish works, and no subscriber can reply.`,
 			Flags: func(f *pflag.FlagSet) {
 				command.AddPlanFlags(f)
 				f.Bool("durable", false, "deliver acknowledged events at least once")
