@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 )
 
 // request sends JSON to a method of a node. The caller's id is taken from the JSON.
@@ -111,7 +111,7 @@ func idleAt(t *testing.T, version uint32) *clustertest.Cluster {
 	c := clustertest.New(t, 3)
 	c.WaitReady()
 	time.Sleep(3 * time.Second) // for the leader's own commands
-	synctest.Wait()
+	virtual.Wait()
 	for _, n := range c.Nodes {
 		n.Replica().Version = version
 	}

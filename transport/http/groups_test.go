@@ -51,9 +51,8 @@ func TestGroupKeepsItsPrefetchUnlessARequestHasOne(t *testing.T) {
 
 func TestVersion10RefusesBadSettingsAndNeedsNoRaiseForPrefetch0(t *testing.T) {
 	g, c := groupAPI(fsm.Version10)
-	g.Must(fsm.SetMember{Member: fsm.Member{ID: "old", Incarnation: 1, Supports: fsm.Version10}},
-		fsm.CreateTopic{Name: "t.a"}, fsm.CreateTopic{Name: "literal.*"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: ">", Durable: true}})
-	const older = "need cluster version 11; first upgrade or remove the nodes that run an older release: old"
+	g.Must(fsm.CreateTopic{Name: "t.a"}, fsm.CreateTopic{Name: "literal.*"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: ">", Durable: true}})
+	const older = "needs cluster version 11, the cluster is at 10; it rises by itself once all voters run a program that knows it"
 	for _, request := range []struct {
 		path, body string
 		status     int

@@ -15,6 +15,7 @@ import (
 	"floe/cluster/internal/raftnet/rafttest"
 	"floe/cluster/internal/rpc"
 	"floe/cluster/logstore"
+	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/wire"
 )
@@ -197,6 +198,12 @@ func TestEnterReplacesTheDataOfAWaitingNode(t *testing.T) {
 func TestApplySendsCredentialsAndAddsARemedy(t *testing.T) {
 	n := newNode(t, logstore.Left, false, refusal(rpc.CodeKeys), refusal(rpc.CodeKeys), refusal(rpc.CodeDuplicate))
 	n.JoinToken, n.Keys, n.NonVoter, n.Program = "configured", keyring(t, "key"), true, "p"
+	n.hellos = map[string]any{"a:1": discovery.Hello{ID: "n1", State: logstore.Member, Supports: fsm.OldestPeer - 1}}
+	_, err := n.Apply(t.Context(), "a:1", "user")
+	wantError(t, err, "runs only beside v0.11.0 or later")
+	n.wantCalls("")
+
+	n.hellos["a:1"] = memberHello("n1")
 	for _, step := range []struct{ token, ending string }{
 		{"configured", "(gossip_keys)"}, {"given", "remove that file first"}, {"given", "`floe remove n5` there first"},
 	} {

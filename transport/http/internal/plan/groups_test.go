@@ -28,28 +28,6 @@ func TestPlanListsAPrefetchAndLosesNoBacklogByIt(t *testing.T) {
 	}
 }
 
-func TestPlanNeedsConsentForEachRaiseOnDemand(t *testing.T) {
-	for _, c := range []struct {
-		version uint32
-		op      fsm.Op
-		release string // that the cluster can no longer go back to
-	}{
-		{version: fsm.Version9, op: fsm.AddGroup{Topic: "a", Name: "g"}, release: "v0.9.0"},
-		{version: fsm.Version9, op: withReceipts, release: "v0.10.0"},
-		{version: fsm.Version10, op: withReceipts, release: "v0.10.0"},
-		{version: fsm.Version10, op: fsm.SetGroup{Topic: "a", Name: "g", Prefetch: 1}, release: "v0.10.0"},
-		{version: fsm.Version10, op: fsm.AddGroup{Topic: "a", Name: "g"}},
-		{version: fsm.Version11, op: withReceipts},
-	} {
-		before := after(t, fsm.New(fsm.Config{}).View(), fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: c.version},
-			fsm.CreateTopic{Name: "a"}, withoutReceipts)
-		p := transition(before, after(t, before, c.op)).Plan(t.Context())
-		if p.NeedsConsent() != (c.release != "") || !strings.HasSuffix(strings.Join(p.Warnings, "\n"), c.release) {
-			t.Errorf("%T at version %d: %+v", c.op, c.version, p)
-		}
-	}
-}
-
 func TestPlanWarnsOnlyIfAPolicyEndsReceipts(t *testing.T) {
 	for _, was := range []fsm.SetPolicy{withoutReceipts, withReceipts} {
 		for _, is := range []fsm.SetPolicy{withoutReceipts, withReceipts} {

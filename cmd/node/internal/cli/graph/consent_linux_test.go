@@ -156,7 +156,7 @@ func TestPreviewIsObeyedOrRefused(t *testing.T) {
 	}
 }
 
-func TestTerminalIsAskedBeforeARaiseOfTheVersionAndBeforeAGroupsEventsGo(t *testing.T) {
+func TestTerminalIsAskedBeforeAGroupsEventsGo(t *testing.T) {
 	_, address := clitest.StartNode(t, "--stop-timeout", "100ms")
 	clitest.Runner(t, address, t.TempDir())(0, "create orders; policy set orders --durable", "apply", "-")
 	env := []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=1m", "XDG_STATE_HOME=" + t.TempDir(), "TERM=xterm"}
@@ -166,17 +166,7 @@ func TestTerminalIsAskedBeforeARaiseOfTheVersionAndBeforeAGroupsEventsGo(t *test
 		s.Send("n\r")
 		s.Expect("not confirmed")
 	}
-	decline("group add orders billing", "cluster version to 10")
-	decline("apply "+clitest.WriteTemp(t, "groups.txt", "group add orders billing"), "cluster version to 10")
-	if version := clitest.StatusOf(t, address).ClusterVersion; version != 9 {
-		t.Errorf("cluster version = %d, want 9", version)
-	}
 	clitest.MustRun(t, address, "group", "add", "orders", "billing")
-	decline("group add orders billing --prefetch 1", "cluster version to 11")
-	decline("policy set orders --durable --receipts", "cluster version to 11")
-	if version := clitest.StatusOf(t, address).ClusterVersion; version != 10 {
-		t.Errorf("cluster version = %d, want 10", version)
-	}
 	clitest.MustRun(t, address, "pub", "orders", "one")
 	decline("group remove orders billing", "1 queued event")
 }

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -36,14 +37,28 @@ func forged(t *testing.T, st api.Status) *raft.AppendEntriesRequest {
 	}
 }
 
-// appendTo sends entries to a peer port.
-func appendTo(t *testing.T, opts wire.Options, peer string, entries *raft.AppendEntriesRequest) error {
+// labelled begins each Raft connection with the name of the intended node, as a member does.
+type labelled struct {
+	raft.StreamLayer
+	label string
+}
+
+func (l labelled) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	conn, err := l.StreamLayer.Dial(address, timeout)
+	if err == nil {
+		_, err = conn.Write(append([]byte{0xe7, byte(len(l.label))}, l.label...))
+	}
+	return conn, err
+}
+
+// appendTo sends entries to the peer port of node n1 of a cluster.
+func appendTo(t *testing.T, opts wire.Options, peer, cluster string, entries *raft.AppendEntriesRequest) error {
 	t.Helper()
 	port, err := wire.Listen(wire.Config{Options: opts, Bind: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	transport := raft.NewNetworkTransport(port.RaftLayer(), 1, floetest.Patience, io.Discard)
+	transport := raft.NewNetworkTransport(labelled{port.RaftLayer(), "n1@" + cluster}, 1, floetest.Patience, io.Discard)
 	defer func() { _, _ = transport.Close(), port.Shutdown(t.Context()) }()
 	return transport.AppendEntries("n1", raft.ServerAddress(peer), entries, new(raft.AppendEntriesResponse))
 }
@@ -89,7 +104,7 @@ func TestRaftEntriesNeedNodeCertificate(t *testing.T) {
 			r, address := clitest.StartNode(t, append(clitest.TLSFlags(dir, "n1"), "--insecure=http")...)
 			peer, _ := clitest.AwaitMatch(&r.Out, `listening for peer +(\S+)`, nil)
 			before := clitest.StatusOf(t, address)
-			err := appendTo(t, c.as, peer, forged(t, before))
+			err := appendTo(t, c.as, peer, before.ClusterID, forged(t, before))
 			if c.reason == "" {
 				if err != nil {
 					t.Errorf("the entries were refused: %v", err)
