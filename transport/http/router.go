@@ -146,5 +146,11 @@ func (rt *router) notFound(w http.ResponseWriter, r *http.Request) {
 	if slices.ContainsFunc(rt.endpoints, hasPath) {
 		kind = api.MethodUnknown
 	}
-	rt.fail(w, r, errorf(kind, "no endpoint %s %s", r.Method, r.URL.Path))
+
+	err := errorf(kind, "no endpoint %s %s", r.Method, r.URL.Path)
+	if r.URL.Path == "/v1/" { // a client checks for plaintext here before it sends a token, so this counts as no error
+		writeJSON(w, kind.Status(), api.ErrorBody{Error: wireError(err)})
+		return
+	}
+	rt.fail(w, r, err)
 }

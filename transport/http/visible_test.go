@@ -272,3 +272,20 @@ func TestTopicDestroyedDuringATraceHasNoLinksThatAGrantHides(t *testing.T) {
 		t.Error("it has hidden links")
 	}
 }
+
+func TestCheckForPlaintextIsNoErrorAndRevealsTheMetricsListenerOfANodeWithTLS(t *testing.T) {
+	for want, config := range map[string]*tls.Config{"": nil, "true": {}} {
+		s := New(Config{Group: rootGroup(t), Nodes: stubNodes{}, TLS: config})
+		for listener, want := range map[*http.Server]string{s.servers.api: "", s.servers.health: want} {
+			got := responseFor(listener.Handler, "", httptest.NewRequest("GET", "http://localhost/v1/", nil))
+			if got.Code != http.StatusNotFound || got.Header().Get("Floe-TLS") != want {
+				t.Errorf("status %d with %v, want 404 with Floe-TLS %q", got.Code, got.Header(), want)
+			}
+		}
+		for kind, count := range s.Stats().Errors {
+			if count > 0 {
+				t.Errorf("%d errors of kind %s", count, kind)
+			}
+		}
+	}
+}

@@ -304,15 +304,12 @@ func (c *Client) probe(ctx context.Context, path string) error {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
 	address, r := c.config.Addresses[0], request{method: http.MethodGet, path: path}
-	req, err := c.build(ctx, address, r)
+	response, err := c.sendProbe(ctx, address, r)
 	if err != nil {
 		return err
 	}
-	response, err := c.http.Do(req)
-	if err != nil {
-		return transportError(address, r, err)
-	}
 	defer response.Body.Close()
+
 	switch response.StatusCode {
 	case http.StatusOK:
 		return nil
@@ -321,6 +318,39 @@ func (c *Client) probe(ctx context.Context, path string) error {
 		return &api.Error{Kind: api.NotReady, Message: "not ready: " + strings.TrimSpace(string(reason))}
 	}
 	return responseError(address, r, response)
+}
+
+// sendProbe sends the token only if a proxy asks for credentials. So a probe also works at the metrics listener of a node
+// with TLS, and at a node that is still loading its data.
+func (c *Client) sendProbe(ctx context.Context, address string, r request) (*http.Response, error) {
+	req, err := c.build(ctx, address, r)
+	if err != nil {
+		return nil, err
+	}
+	response, err := c.http.Do(req)
+	if err != nil {
+		return nil, transportError(address, r, err)
+	}
+	if c.config.Token == "" || !asksForCredentials(response, r.path) {
+		return response, nil
+	}
+	response.Body.Close()
+
+	req = req.Clone(ctx)
+	if err := c.addToken(address, r, req); err != nil {
+		return nil, err
+	}
+	response, err = c.http.Do(req)
+	if err != nil {
+		return nil, c.noResponse(address, r, req.URL, err)
+	}
+	return response, nil
+}
+
+// asksForCredentials reports whether the response to a request for path is a denial, or comes from a login page.
+func asksForCredentials(response *http.Response, path string) bool {
+	isDenial := response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden
+	return isDenial || response.Request.URL.Path != path
 }
 
 // checkText rejects text that is not valid UTF-8, because JSON encoding would silently replace the invalid bytes.

@@ -236,7 +236,7 @@ func (c *Client) start(ctx context.Context, address string, r request) (*http.Re
 	if err != nil {
 		return nil, err
 	}
-	if err := c.addToken(address, req); err != nil {
+	if err := c.addToken(address, r, req); err != nil {
 		return nil, err
 	}
 

@@ -42,11 +42,11 @@ func silent(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// serve starts a server that handles /healthz itself and passes other requests to f, and returns its address.
+// serve starts a server that handles /healthz and the check for plaintext itself, and passes other requests to f, and returns its address.
 func serve(t *testing.T, f http.HandlerFunc) string {
 	t.Helper()
 	s := memnet.ServeHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/healthz" {
+		if r.URL.Path == "/healthz" || r.URL.Path == "/v1/" {
 			w.Write([]byte("ok\n"))
 			return
 		}

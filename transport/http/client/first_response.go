@@ -154,8 +154,7 @@ func (c *Client) sendToLiveNode(ctx context.Context, r request, send func(addres
 // requests waiting. The check for a file that changes nothing is therefore such a request.
 func (c *Client) checkHealth(ctx context.Context, address string, r request, _ time.Time) (reply, error) {
 	if r.change || sizeOf(r.body) == 0 {
-		health, err := c.fetch(ctx, address, request{method: http.MethodGet, path: "/healthz", avoid: r.avoid})
-		return health, cmp.Or(err, refuseMetricsPort(address, health.header)) // the body of r may have a secret
+		return c.fetch(ctx, address, request{method: http.MethodGet, path: "/healthz", avoid: r.avoid})
 	}
 	_, err := c.fetch(ctx, address, request{method: http.MethodGet, path: "/v1/members"})
 	if ctx.Err() == nil && !canFailOver(err) {

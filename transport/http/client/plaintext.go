@@ -7,10 +7,16 @@ import (
 	"net/url"
 	"sync"
 	"sync/atomic"
+
+	"floe/transport/http/api"
 )
 
 // maxRedirects is net/http's default.
 const maxRedirects = 10
+
+// checkPath is where the client checks for plaintext. A proxy routes it with the API, which it may not do with /healthz.
+// It is no endpoint, so a node responds with 404 and records no denial.
+const checkPath = "/v1/"
 
 // plaintextHosts remembers which hosts have shown that they serve HTTP without TLS. A node with TLS refuses a plaintext
 // request too, but only after the token has crossed the network.
@@ -33,16 +39,31 @@ func (p *plaintextHosts) get(host string) *plaintextHost {
 
 func (p *plaintextHosts) forget(host string) { p.get(host).confirmed.Store(false) }
 
-// addToken adds the token to a request, unless it would go in plaintext to a server that expects TLS.
-func (c *Client) addToken(address string, req *http.Request) error {
-	if c.config.Token == "" {
+// addToken adds the token to a request. It fails if that, or a secret in the body of r, would go in plaintext to a server
+// that expects TLS.
+func (c *Client) addToken(address string, r request, req *http.Request) error {
+	if c.config.Token == "" && !hasSecret(r.body) {
 		return nil
 	}
 	if err := c.checkScheme(address, req); err != nil {
 		return err
 	}
-	req.Header.Set("Authorization", "Bearer "+c.config.Token)
+
+	if c.config.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.config.Token)
+	}
 	return nil
+}
+
+// hasSecret reports whether the body of a request has a join token or a gossip key.
+func hasSecret(body any) bool {
+	switch b := body.(type) {
+	case api.Join:
+		return b.Token != ""
+	case api.KeyChange:
+		return true
+	}
+	return false
 }
 
 // checkRedirect protects the token after a redirect. net/http passes it on to any port and scheme of the same host.
@@ -87,10 +108,10 @@ func (c *Client) checkScheme(address string, req *http.Request) error {
 	return err
 }
 
-// tryPlaintext sends a health check without the token to the host of req, and follows no redirect. It need not succeed:
+// tryPlaintext sends a request without the token to the host of req, and follows no redirect. It need not succeed:
 // a reverse proxy that hides the path, or wants credentials for it, has still accepted plaintext.
 func (c *Client) tryPlaintext(address string, req *http.Request) error {
-	check, err := http.NewRequestWithContext(req.Context(), http.MethodGet, origin(req.URL)+"/healthz", nil)
+	check, err := http.NewRequestWithContext(req.Context(), http.MethodGet, origin(req.URL)+checkPath, nil)
 	if err != nil {
 		return err
 	}
@@ -108,12 +129,7 @@ func (c *Client) tryPlaintext(address string, req *http.Request) error {
 	if to, err := response.Location(); err == nil && to.Scheme == "https" && to.Path == check.URL.Path { // not a login page
 		return unreachable(address, "it redirects to TLS; give the address "+origin(to))
 	}
-	return refuseMetricsPort(address, response.Header)
-}
-
-// refuseMetricsPort returns an error if the response to a health check came from the plaintext port of a node with TLS.
-func refuseMetricsPort(address string, h http.Header) error {
-	if h.Get("Floe-TLS") == "true" {
+	if response.Header.Get("Floe-TLS") == "true" {
 		return unreachable(address, "it is the --metrics port of a node with TLS; give the node's HTTP port, and --tls-ca")
 	}
 	return nil

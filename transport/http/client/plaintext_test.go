@@ -3,6 +3,7 @@ package client_test
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"io"
 	"log"
 	"net"
@@ -40,7 +41,8 @@ type tappedConn struct {
 }
 
 func (c tappedConn) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte(secret)) {
+	asKey := base64.StdEncoding.AppendEncode(nil, []byte(secret))
+	if bytes.Contains(b, []byte(secret)) || bytes.Contains(b, asKey) {
 		c.exposed.Store(true)
 	}
 	return c.Conn.Write(b)
@@ -82,6 +84,12 @@ func TestNoCallSendsItsTokenInPlaintextToAServerThatExpectsTLS(t *testing.T) {
 		{"proxy that redirects to TLS", func(t *testing.T) []string {
 			return []string{serveEveryPath(t, redirectTo("https://"+node(t)))}
 		}, "it redirects to TLS; give the address https://"},
+		{"proxy that redirects all but its health check", func(t *testing.T) []string {
+			proxy := http.NewServeMux()
+			proxy.Handle("/healthz", respond(200, "ok"))
+			proxy.Handle("/", redirectTo("https://"+node(t)))
+			return []string{serveEveryPath(t, proxy.ServeHTTP)}
+		}, "it redirects to TLS; give the address https://"},
 		{"metrics port", func(t *testing.T) []string {
 			return []string{serveEveryPath(t, func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set("Floe-TLS", "true")
@@ -111,6 +119,9 @@ func TestNoCallSendsItsTokenInPlaintextToAServerThatExpectsTLS(t *testing.T) {
 			anonymous, exposed := tappedClient(t, client.Config{Addresses: addresses})
 			if _, err := anonymous.Join(t.Context(), []string{"n1"}, secret); err == nil || exposed.Load() {
 				t.Errorf("Join = %v, and has sent the join token: %t", err, exposed.Load())
+			}
+			if _, err := anonymous.ChangeKeys(t.Context(), api.KeyChange{Key: []byte(secret)}); err == nil || exposed.Load() {
+				t.Errorf("a change of keys = %v, and has sent the key: %t", err, exposed.Load())
 			}
 		})
 	}
@@ -173,9 +184,10 @@ func (c watchedConn) Read(b []byte) (int, error) {
 
 func TestPlaintextServerGetsTheTokenAfterOneCheck(t *testing.T) {
 	for name, health := range map[string]http.HandlerFunc{
-		"node":                       respond(200, "ok"),
-		"proxy that hides the path":  respond(404, ""),
+		"node":                       respond(404, ""),
+		"proxy that hides the path":  respond(403, ""),
 		"proxy that wants the token": respond(401, ""),
+		"proxy that adds www":        redirectTo("http://www.invalid"),
 		"proxy with a login page":    redirectTo("https://login.invalid/start"),
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
@@ -226,5 +238,87 @@ func TestNodeThatReturnsWithTLSGetsNoMoreTokens(t *testing.T) {
 		if exposed.Load() {
 			t.Error("the token was sent in plaintext")
 		}
+	})
+}
+
+func TestProxyThatForwardsOnlyTheAPIGetsTheToken(t *testing.T) {
+	for name, test := range map[string]struct {
+		other       http.HandlerFunc
+		checkPasses bool // a change begins with a health check
+	}{
+		"closes other requests": {other: func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }},
+		"other program is down": {other: respond(502, "")},
+		"health from the metrics port": {checkPasses: true, other: func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Floe-TLS", "true")
+		}},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			proxy := http.NewServeMux()
+			proxy.Handle("/", test.other)
+			proxy.Handle("/v1/", requireToken(respond(401, "")))
+			c, _ := tappedClient(t, client.Config{Token: secret, Addresses: []string{serveEveryPath(t, proxy.ServeHTTP)}})
+
+			_, err := c.Topics(t.Context())
+			mustSucceed(t, err)
+			if test.checkPasses {
+				_, err = c.Create(t.Context(), "A")
+				mustSucceed(t, err)
+			}
+		})
+	}
+}
+
+// requireToken passes the requests that lack the token to refuse.
+func requireToken(refuse http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer "+secret {
+			refuse(w, r)
+			return
+		}
+		answerAnything(w, r)
+	}
+}
+
+func TestReadySendsItsTokenOnlyToAProxyThatAsksForIt(t *testing.T) {
+	loginPage := func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/login" {
+			http.Redirect(w, r, "/login", http.StatusFound)
+		}
+	}
+	for name, test := range map[string]struct {
+		withoutToken http.HandlerFunc
+		sendsToken   bool
+	}{
+		"node":         {respond(200, "ready"), false},
+		"unauthorized": {respond(401, ""), true},
+		"forbidden":    {respond(403, ""), true},
+		"login page":   {loginPage, true},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			address := serveEveryPath(t, requireToken(test.withoutToken))
+			c, sent := tappedClient(t, client.Config{Token: secret, Addresses: []string{address}})
+
+			mustSucceed(t, c.Ready(t.Context()))
+			if sent.Load() != test.sendsToken {
+				t.Errorf("sent the token: %t", sent.Load())
+			}
+		})
+	}
+}
+
+func TestRedirectsThatExposeNoTokenAreFollowedUpToALimit(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		node := serveWithTLS(t, memnet.Listen(t), answerAnything)
+		trusting := node.Client().Transport.(*http.Transport).TLSClientConfig
+		topicsVia := func(token string, proxy http.HandlerFunc) error {
+			address := serveWithTLS(t, memnet.Listen(t), proxy).URL
+			c, _ := tappedClient(t, client.Config{Token: token, Addresses: []string{address}, TLS: trusting})
+			_, err := c.Topics(t.Context())
+			return err
+		}
+
+		mustSucceed(t, topicsVia(secret, redirectTo(node.URL)))
+		mustSucceed(t, topicsVia("", redirectTo("http://"+serve(t, answerAnything))))
+		wantKind(t, topicsVia(secret, redirectTo("")), api.Unreachable, "stopped after 10 redirects")
 	})
 }
