@@ -16,9 +16,8 @@ const ReloadRemedy = "restart floe to apply that, or undo the change and reload"
 func (c Config) CheckReload(next Config) string {
 	inForce, _ := readOptions(c) // the node has started with it
 	wanted, err := readOptions(next)
-	if err != nil { // it may be meant to admit fewer clients, but a restart is no remedy
-		reason := strings.ReplaceAll(err.Error(), "\n", "; ")
-		return "the reloaded configuration cannot start this node; correct it and reload: " + reason
+	if err != nil {
+		return CannotStart(err)
 	}
 
 	changes := inForce.narrowedBy(wanted)
@@ -27,6 +26,13 @@ func (c Config) CheckReload(next Config) string {
 	}
 	return fmt.Sprintf("this node may still admit clients that its reloaded configuration refuses (%s); %s",
 		strings.Join(changes, "; "), ReloadRemedy)
+}
+
+// CannotStart returns the status problem of a node whose reload has found an invalid configuration. That may be meant to
+// admit fewer clients, but a restart is no remedy.
+func CannotStart(err error) string {
+	reason := strings.ReplaceAll(err.Error(), "\n", "; ")
+	return "the reloaded configuration cannot start this node; correct it and reload: " + reason
 }
 
 // narrowedBy describes the settings of next that refuse clients which o admits.
@@ -111,15 +117,31 @@ func listensAt(addresses []string, at string) bool {
 	})
 }
 
-// coversRanges reports whether each range of inner lies within one of outer, or on loopback, which no list refuses.
+// coversRanges reports whether each range of inner lies within outer, or on loopback, which no list refuses.
 func coversRanges(outer, inner []netip.Prefix) bool {
 	for _, p := range inner {
-		contains := func(q netip.Prefix) bool { return q.Bits() <= p.Bits() && q.Contains(p.Addr()) }
-		if !p.Addr().IsLoopback() && !slices.ContainsFunc(outer, contains) {
+		if !p.Addr().IsLoopback() && !coversRange(outer, p.Masked()) {
 			return false
 		}
 	}
 	return true
+}
+
+// coversRange reports whether the ranges of outer together contain each address of p.
+func coversRange(outer []netip.Prefix, p netip.Prefix) bool {
+	contains := func(q netip.Prefix) bool { return q.Bits() <= p.Bits() && q.Contains(p.Addr()) }
+	if slices.ContainsFunc(outer, contains) {
+		return true
+	}
+	if !slices.ContainsFunc(outer, p.Overlaps) {
+		return false
+	}
+
+	// A smaller range lies within p, so check each half of p.
+	bytes := p.Addr().AsSlice()
+	bytes[p.Bits()/8] |= 0x80 >> (p.Bits() % 8)
+	upper, _ := netip.AddrFromSlice(bytes)
+	return coversRange(outer, netip.PrefixFrom(p.Addr(), p.Bits()+1)) && coversRange(outer, netip.PrefixFrom(upper, p.Bits()+1))
 }
 
 // mayRefuseMore reports whether the rules of --ice-allow or --rmr-allow have changed. Without rules, nothing is refused.

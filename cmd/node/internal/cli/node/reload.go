@@ -143,10 +143,13 @@ func (r *reloader) reload(ctx context.Context, log hclog.Logger) {
 	next, err := r.read(ctx)
 	if err != nil {
 		log.Error("cannot reload the configuration; no setting has changed", "error", err)
+		if !errors.Is(err, errNotRegular) { // a restart may get a new pipe
+			r.recordProblems(func(server.Config) string { return server.CannotStart(err) })
+		}
 		return
 	}
 
-	r.recordProblems(next)
+	r.recordProblems(next.problemOf)
 	if len(next.runtime) == len(r.launches) { // a new or removed service needs a restart
 		r.apply(log, next)
 	}
@@ -155,11 +158,11 @@ func (r *reloader) reload(ctx context.Context, log hclog.Logger) {
 	}
 }
 
-func (r *reloader) recordProblems(next configuration) {
+func (r *reloader) recordProblems(problemOf func(inForce server.Config) string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, inForce := range r.inForce.nodes {
-		r.problems[i] = next.problemOf(inForce)
+		r.problems[i] = problemOf(inForce)
 	}
 }
 
@@ -181,12 +184,14 @@ func (r *reloader) apply(log hclog.Logger, next configuration) {
 	}
 }
 
+var errNotRegular = errors.New("not a regular file")
+
 // read returns the configuration that a restart would find.
 func (r *reloader) read(ctx context.Context) (configuration, error) {
 	path := configPath(r.given, r.std)
 	for _, name := range append([]string{path}, r.iceFiles...) {
 		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // a pipe would block, or appear empty
-			return configuration{}, fmt.Errorf("%s is not a regular file", name)
+			return configuration{}, fmt.Errorf("%s is %w", name, errNotRegular)
 		}
 	}
 	file, err := readSettings(r.std, path)

@@ -119,6 +119,25 @@ func TestReloadOfAnUnusableFileChangesNothing(t *testing.T) {
 	n.reload("not a regular file", "{queue-events 5}")
 }
 
+func TestReloadOfAnInvalidFileIsAProblemUntilItIsCorrected(t *testing.T) {
+	n := planReloadable(t, "--config", "")
+	for content, reason := range map[string]string{
+		"allow-from = '10.0.6.0/33'":                    "10.0.6.0/33",
+		"allow-from = 10.0.6.0/24":                      "cannot start this node",
+		"allow-from = '10.0.6.0/24'\nlog-levl = 'info'": "log-levl",
+	} {
+		n.wantProblem(content, reason)
+		n.wantProblem("", "")
+	}
+
+	n.check(os.Remove(n.path))
+	n.check(syscall.Mkfifo(n.path, 0o600))
+	n.reload("not a regular file")
+	if got := n.launch().Config.ReloadProblem(); got != "" {
+		t.Errorf("a pipe, which only a start can read, is a problem: %s", got)
+	}
+}
+
 func TestReloadReadsIceProperties(t *testing.T) {
 	const service = "IceStorm.TopicManager.Endpoints=tcp -h 127.0.0.1\n"
 	n := openReloadable(t, "--ice-config", service, "--ice-property", "Ice.Warn.Connections=1", "--ice-property", "Ice.Nohup=1")
@@ -151,7 +170,9 @@ func TestReloadThatAdmitsFewerClientsIsAProblemUntilItIsUndone(t *testing.T) {
 		"listener on loopback": {listed, listed + "ice = '127.0.0.1:10000'", "(the listener ice leaves 10.0.0.1:10000)"},
 		"TLS":                  {"", "tls-cert = 'a'; tls-key = 'b'; tls-ca = 'c'", "(the listener peer has TLS; the listener http has TLS)"},
 		"contradiction":        {listed, with(listed, "ice=10.0.0.7"), "cannot start this node; correct it and reload: --rmr"},
+		"split with a gap":     {listed, with(listed, "10.0.0.0/17,10.0.192.0/18"), "allow-from is narrower"},
 
+		"split range":           {listed, with(listed, "10.0.192.0/18,10.0.0.0/17,10.0.128.0/18"), ""},
 		"wider range":           {listed, with(listed, "10.0.0.0/8"), ""},
 		"further range":         {listed, with(listed, "192.168.0.0/24,10.0.0.0/16"), ""},
 		"removed list of http":  {with(listed, "10.0.0.0/16;http=10.0.0.7"), listed, ""},
@@ -169,7 +190,7 @@ func TestReloadThatAdmitsFewerClientsIsAProblemUntilItIsUndone(t *testing.T) {
 			before, after := strings.ReplaceAll(c.before, "; ", "\n"), strings.ReplaceAll(c.after, "; ", "\n")
 			n := planReloadable(t, "--config", before)
 			n.wantProblem(after, c.want)
-			n.wantProblem("unreadable =", c.want)
+			n.wantProblem("unreadable =", "cannot start this node")
 			n.wantProblem(before, "")
 		})
 	}
