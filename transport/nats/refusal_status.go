@@ -65,7 +65,7 @@ func (s *Server) Findings() finding.List {
 		}
 	}
 
-	var stuck, spare, denied finding.List
+	var stuck, spare, denied, inactive finding.List
 	for r, conns := range affected {
 		if !conns[0].client.MaySubscribe(r.Pattern) {
 			denied.Add(finding.Denied, r.describeDenied(s.nameClients(conns)))
@@ -81,12 +81,15 @@ func (s *Server) Findings() finding.List {
 			stuck = append(stuck, r.workerFinding(finding.DeliveryStuck, s.nameClients(conns), unserved))
 		case len(withheld) > 0:
 			spare = append(spare, r.workerFinding(finding.Denied, s.nameClients(conns), withheld))
+		case r.refused:
+			inactive.Add(finding.Denied, r.describeInactive(s.nameClients(conns)))
 		}
 	}
 	return slices.Concat(
 		shorten(stuck, "NATS subscriptions are refused for their role, and their queue groups have no worker"),
 		shorten(spare, "NATS subscriptions are refused as workers for their role"),
 		shorten(denied, "NATS subscriptions lack a grant"),
+		shorten(inactive, "NATS subscriptions were refused, and their clients must subscribe again"),
 	)
 }
 
@@ -114,19 +117,29 @@ func (s *Server) nameClients(conns []*conn) string {
 	}
 }
 
-func (r restriction) describeDenied(who string) string {
+// describe names the subscription.
+func (r restriction) describe() string {
 	what := fmt.Sprintf("%.200q", r.Pattern)
 	if r.Group != "" {
 		what += fmt.Sprintf(" in queue group %.200q", r.Group)
 	}
+	return what
+}
 
+// describeInactive describes a refused SUB that would succeed now.
+func (r restriction) describeInactive(who string) string {
+	return fmt.Sprintf("%s: the subscription to %s was refused, and gets no messages although it is permitted now; "+
+		"the client must subscribe again, so restart it", who, r.describe())
+}
+
+func (r restriction) describeDenied(who string) string {
 	state, next := "is suspended", ""
 	if r.refused {
 		state, next = "was refused", ", and let the client subscribe again"
 	}
 	return fmt.Sprintf("%s: the subscription to %s %s, because %s lacks the permission subscribe; "+
 		"stop the client, or repeat its grant with that permission (floe access grant %s --subscribe PATTERN ...)%s",
-		who, what, state, r.principal, shellescape.Quote(r.principal), next)
+		who, r.describe(), state, r.principal, shellescape.Quote(r.principal), next)
 }
 
 // workerFinding describes the refusal of a worker for some topics, which have no other worker if the code is a problem.

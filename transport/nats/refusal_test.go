@@ -93,6 +93,10 @@ func TestReportOfARefusedWorkerEndsWithItsCause(t *testing.T) {
 					reader.talk("SUB "+pattern+" w 1|PING|", response+"PONG|")
 					n.wantFinding(finding.DeliveryStuck)
 					end(n, reader)
+					if name == "group remove" && pattern == "orders" { // the SUB has failed, so it does not resume
+						n.wantFinding(finding.Denied, "must subscribe again")
+						reader.talk("SUB orders w 1|PING|", "PONG|")
+					}
 					n.wantNoFinding()
 				})
 			})
@@ -189,17 +193,38 @@ func TestSuspendedSubscriptionIsReportedUntilItsGrantReturns(t *testing.T) {
 }
 
 // A client that reconnects repeats its suspended subscriptions.
-func TestRefusedSubscriptionIsReportedUntilItsGrantReturns(t *testing.T) {
+func TestRefusedSubscriptionIsReportedUntilItsClientActs(t *testing.T) {
+	for name, end := range map[string]func(*client){
+		"SUB":        func(c *client) { c.talk("SUB news q 2|PING|", "PONG|") },
+		"UNSUB":      func(c *client) { c.talk("UNSUB 1|PING|", "PONG|") },
+		"disconnect": func(c *client) { c.Close() },
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			n := startWithRoles(t)
+			n.grantReader("other")
+			reader := n.withRole(fsm.RoleRead)
+			reader.talk("SUB news q 1|", `-ERR 'Permissions Violation for Subscription to "news" using queue "q"'|`)
+			n.wantFinding(finding.Denied, `"news" in queue group "q" was refused`, "lacks the permission", "subscribe again")
+
+			n.grantReader("news", "other")
+			reader.talk("SUB other 7|UNSUB 7|PING|", "PONG|")
+			n.wantFinding(finding.Denied, "NATS client n1/nats-1", `"news" in queue group "q"`, "permitted now", "must subscribe again")
+
+			end(reader)
+			n.wantNoFinding()
+		})
+	}
+}
+
+func TestRepeatedSubscriptionIsSuspendedByTheNextWithdrawal(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n := startWithRoles(t)
 		n.grantReader("other")
 		reader := n.withRole(fsm.RoleRead)
-		reader.talk("SUB news 1|", `-ERR 'Permissions Violation for Subscription to "news"'|`)
-		n.wantFinding(finding.Denied, `"news" was refused`, "subscribe again")
+		reader.talk("SUB news 1|", violation("Subscription to", "news"))
 		n.grantReader("news")
-		n.wantNoFinding()
-
 		reader.talk("SUB news 2|PING|", "PONG|")
+
 		n.grantReader("other")
 		n.wantFinding(finding.Denied, `"news" is suspended`)
 	})
