@@ -126,7 +126,8 @@ func TestEveryEndpointEnforcesItsRole(t *testing.T) {
 				cells++
 			}
 			for _, secret := range []string{"", "wrong", "secret of old", "secret of join", "secret of cluster2"} {
-				if code := statusOf(h, p, secret); (code == http.StatusUnauthorized) != (need != public) {
+				checksToken := need != public || e.id == "metrics" && secret != ""
+				if code := statusOf(h, p, secret); (code == http.StatusUnauthorized) != checksToken {
 					t.Errorf("%s with %q: %d", p, secret, code)
 				}
 				cells++

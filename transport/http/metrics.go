@@ -58,6 +58,8 @@ func onMetricsListener(r *http.Request) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), metricsListenerKey{}, true))
 }
 
+func isOnMetricsListener(r *http.Request) bool { return r.Context().Value(metricsListenerKey{}) != nil }
+
 // noPermissions hides every topic.
 var noPermissions = new(access.Permissions)
 
@@ -65,18 +67,37 @@ var noPermissions = new(access.Permissions)
 // so a scraper needs the role read there. The metrics listener admits only the addresses that the operator has listed,
 // which count as clients without credentials unless they present valid ones.
 func (rt *router) scraperPermissions(r *http.Request) *access.Permissions {
-	if rt.replica.check(standing.LocalRead) != nil { // its tokens and grants may have been withdrawn
+	if !rt.knowsTokens() {
 		return noPermissions
 	}
 	d := rt.access.identify(r).Current()
 	switch {
 	case d.Role.Includes(fsm.RoleRead):
 		return d.Permissions
-	case r.Context().Value(metricsListenerKey{}) != nil:
+	case isOnMetricsListener(r):
 		return rt.access.Anonymous(nil, d.Client.Addr).Current().Permissions
 	}
 	return noPermissions
 }
+
+// checkScraper refuses a scrape of the API listener whose token is invalid, because the scraper would not notice that
+// series are missing.
+func (rt *router) checkScraper(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, hasToken := bearer(r)
+		if hasToken && !isOnMetricsListener(r) && rt.knowsTokens() {
+			if err := rt.access.identify(r).Current().Err; err != nil {
+				rt.refuse(w, r, r.Pattern, lacksRole{errorf(api.Unauthorized, "%v", err)})
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// knowsTokens reports whether the node's tokens and grants may decide on a scrape. Otherwise they may have been withdrawn,
+// or have not arrived yet.
+func (rt *router) knowsTokens() bool { return rt.replica.check(standing.LocalRead) == nil }
 
 // visibleMetrics omits the series that name a topic which the scraper may not see.
 type visibleMetrics struct {

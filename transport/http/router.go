@@ -82,14 +82,19 @@ func (rt *router) knownHosts(next http.Handler, authenticated func() bool) http.
 func (rt *router) serving(e *endpoint) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := rt.serveAuthorized(e, w, r); err != nil {
-			if errors.As(err, new(lacksRole)) {
-				rt.logDenied(r, e.pattern, err)
-				w.Header().Set("WWW-Authenticate", "Bearer")
-			}
-			rt.access.report(r, err)
-			rt.fail(w, r, err)
+			rt.refuse(w, r, e.pattern, err)
 		}
 	}
+}
+
+// refuse sends the error of an endpoint, and records it if it is a denial.
+func (rt *router) refuse(w http.ResponseWriter, r *http.Request, pattern string, err error) {
+	if errors.As(err, new(lacksRole)) {
+		rt.logDenied(r, pattern, err)
+		w.Header().Set("WWW-Authenticate", "Bearer")
+	}
+	rt.access.report(r, err)
+	rt.fail(w, r, err)
 }
 
 // serveAuthorized authorizes and validates a request, and then calls the endpoint's handler. Access is decided from the

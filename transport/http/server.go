@@ -74,7 +74,8 @@ func New(config Config) *Server {
 	}
 	s := newServices(config, rt.replica, &streamer{access: rt.access, stopping: stopping}, log)
 	s.members.noJoinList = config.NoJoinList
-	rt.endpoints = endpointTable(s, newMetrics(config.Collectors, rt.scraperPermissions, rt.failures, log))
+	metrics := newMetrics(config.Collectors, rt.scraperPermissions, rt.failures, log)
+	rt.endpoints = endpointTable(s, rt.checkScraper(metrics))
 
 	apiHandler := rt.knownHosts(rt.apiHandler(), func() bool { return config.Group.View().HasRights() })
 	healthHandler := rt.knownHosts(rt.healthHandler(), func() bool { return false })

@@ -174,11 +174,11 @@ func TestMetricsNameTopicsOnlyToScrapersThatMaySeeThem(t *testing.T) {
 		{"no authentication", Config{Group: readOnlyGroup()}, "", all, all},
 		{"TLS", Config{Group: readOnlyGroup(), TLS: new(tls.Config)}, "", none, all},
 		{"no token", Config{Group: withoutGrants}, "", none, all},
-		{"wrong token", Config{Group: withoutGrants}, "wrong", none, all},
+		{"wrong token", Config{Group: withoutGrants}, "wrong", nil, all},
 		{"token", Config{Group: withoutGrants}, "root", all, all},
 		{"token with a grant", Config{Group: readerGroup(t)}, "team", granted, granted},
 		{"address with a grant", Config{Group: readerGroup(t)}, "", none, granted},
-		{"address with a grant, wrong token", Config{Group: readerGroup(t)}, "wrong", none, granted},
+		{"address with a grant, wrong token", Config{Group: readerGroup(t)}, "wrong", nil, granted},
 		{"former member", Config{Group: withoutGrants, Standing: standing.Fixed{Phase: standing.Former}}, "root", none, none},
 		{"outdated member", Config{Group: withoutGrants, Standing: standing.Fixed{Phase: standing.Outdated}}, "root", none, none},
 	} {
@@ -196,6 +196,29 @@ func TestMetricsNameTopicsOnlyToScrapersThatMaySeeThem(t *testing.T) {
 		}
 		if diff := cmp.Diff(test.onMetrics, named(s.router.healthHandler())); diff != "" {
 			t.Errorf("%s, on the metrics listener (-want +got):\n%s", test.name, diff)
+		}
+	}
+}
+
+func TestScrapeOfTheAPIListenerFailsWithAnInvalidToken(t *testing.T) {
+	expired := fsm.SetToken{Token: fsm.Token{Name: "old", Role: fsm.RoleRead, Hash: fsm.HashToken("old"), Ends: 1}}
+	for _, test := range []struct {
+		name   string
+		config Config
+		token  string
+		want   int
+	}{
+		{"unknown token", Config{Group: rootGroup(t)}, "wrong", 401},
+		{"expired token", Config{Group: rootGroup(t, expired)}, "old", 401},
+		{"no token", Config{Group: rootGroup(t)}, "", 200},
+		{"no authentication", Config{Group: readOnlyGroup()}, "wrong", 200},
+		{"joining node", Config{Group: readOnlyGroup(), TLS: new(tls.Config), Standing: standing.Fixed{Phase: standing.Joining}}, "root", 200},
+		{"former member", Config{Group: rootGroup(t), Standing: standing.Fixed{Phase: standing.Former}}, "newer", 200},
+	} {
+		test.config.Nodes = stubNodes{}
+		got := responseFor(New(test.config).Handler(), test.token, httptest.NewRequest("GET", "/metrics", nil))
+		if got.Code != test.want {
+			t.Errorf("%s: status %d, want %d", test.name, got.Code, test.want)
 		}
 	}
 }
