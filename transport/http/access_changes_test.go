@@ -97,6 +97,11 @@ func TestRevocationSparesTheCertificatesOfItsCallerAndOfNodes(t *testing.T) {
 
 func TestRemovalThatWidensAccessNeedsItsParameter(t *testing.T) {
 	deny := fsm.SetAccessDefault{Deny: true}
+	revoked := func(who string, spared ...string) fsm.Op {
+		return fsm.RevokeCertificate{Certificate: access.RevocationOfName(who, time.Now().UnixNano(), spared)}
+	}
+	someID := strings.Repeat("1", 32)
+	oneRevoked := fsm.RevokeCertificate{Certificate: access.Revocation{ID: someID, Who: "cert:x"}}
 	sensors := tokenNamed("sensors", fsm.RolePublish)
 	expired := fsm.SetToken{Token: fsm.Token{Name: "old", Role: fsm.RoleRead, Hash: fsm.HashToken("old"), Ends: 1}}
 	joining := fsm.SetToken{Token: fsm.Token{Name: "j", Hash: fsm.HashToken("j"), Ends: 1}}
@@ -117,6 +122,10 @@ func TestRemovalThatWidensAccessNeedsItsParameter(t *testing.T) {
 		"expired token's grant":    {state: []fsm.Op{expired, grantOn("token:old", "a")}, path: "access?who=token:old"},
 		"certificate under deny":   {state: []fsm.Op{grantOn("cert:app", "a"), deny}, path: "access?who=cert:app"},
 		"administrator under deny": {state: []fsm.Op{grantOn("cert:boss", "a"), deny}, path: "access?who=cert:boss", widens: true},
+		"unseen name under deny":   {state: []fsm.Op{grantOn("cert:x", "a"), deny, revoked("cert:y")}, path: "access?who=cert:x", widens: true},
+		"revoked name under deny":  {state: []fsm.Op{grantOn("cert:x", "a"), deny, revoked("cert:x")}, path: "access?who=cert:x"},
+		"name with an exception":   {state: []fsm.Op{grantOn("cert:x", "a"), deny, revoked("cert:x", someID)}, path: "access?who=cert:x", widens: true},
+		"one revoked certificate":  {state: []fsm.Op{grantOn("cert:x", "a"), deny, oneRevoked}, path: "access?who=cert:x", widens: true},
 		"range in a wider grant":   {state: []fsm.Op{grantOn("10.0.0.0/8", ">"), grantOn("10.1.0.0/16", "a"), deny}, path: "access?who=10.1.0.0/16", widens: true},
 		"range in a lesser grant":  {state: []fsm.Op{grantOn("10.0.0.0/8", "a"), grantOn("10.1.0.0/16", ">")}, path: "access?who=10.1.0.0/16"},
 	} {

@@ -71,6 +71,7 @@ type applyPlan struct {
 	postponed []postponedOp
 	// routesFirst is set if the routes decide whether a topic can be destroyed. Otherwise they follow their topics.
 	routesFirst bool
+	isUndo      bool // the ops come from an undo file
 
 	Simulation
 	steps []fsm.Op // what is proposed: batches, and the routes
@@ -116,6 +117,7 @@ func (p *applyPlan) removes() bool {
 // compare plans the ops for the files.
 func (p *applyPlan) compare(d *desired, routeOptions func(*fsm.View) routing.Options) error {
 	if d.undo != nil {
+		p.isUndo = true
 		return p.undo(d.undo)
 	}
 	first, last, err := p.settings(&d.desiredSettings)
@@ -236,27 +238,35 @@ func (p *applyPlan) transition() plan.Transition {
 }
 
 // report adds the harm of the change to the response. It refuses access that widens because a prune or an undo file
-// removes a grant. A dry run only notes the refusal, so that it can still show the diff.
+// removes a grant, or an undo file ends the default deny.
+// A dry run only notes the refusal, so that it can still show the diff.
 func (p *applyPlan) report(harm api.Plan) error {
 	p.out.Losses, p.out.AtRisk, p.out.Gains = harm.Losses, harm.AtRisk, harm.Gains
 	p.out.Warnings = append(p.out.Warnings, harm.Warnings[:min(len(harm.Warnings), maxWarnings)]...)
 	if p.req.AllowWidening {
 		return nil
 	}
-	principals := p.transition().ByRemovedGrant(harm.Gains)
-	if len(principals) == 0 {
-		return nil
-	}
-	p.out.Refusal = p.wideningRefusal(principals)
-	if p.req.Check {
+	p.out.Refusal = p.wideningRefusal(harm.Gains)
+	if p.out.Refusal == "" || p.req.Check {
 		return nil
 	}
 	return errorf(api.BadRequest, "%s", p.out.Refusal)
 }
 
-func (p *applyPlan) wideningRefusal(principals []string) string {
+// wideningRefusal returns the refusal of the gains that no line of the caller's files asks for, or "".
+func (p *applyPlan) wideningRefusal(gains []api.Gain) string {
+	endsDeny := slices.ContainsFunc(gains, func(g api.Gain) bool { return g.Who == plan.Ungranted })
+	if p.isUndo && endsDeny {
+		return "the undo file restores the access default allow, which would widen the access of every principal without a grant; " +
+			"nothing was changed. If you mean that, " + plan.PermitWidening
+	}
+
+	principals := p.transition().ByRemovedGrant(gains)
+	if len(principals) == 0 {
+		return ""
+	}
 	names := strings.Join(principals, ", ")
-	if p.pruned[kindGrants] == 0 {
+	if p.isUndo {
 		return fmt.Sprintf("the undo file removes grants, which would widen the access of %.500s; nothing was changed. If you mean that, %s",
 			names, plan.PermitWidening)
 	}

@@ -186,3 +186,28 @@ func TestUndoFileThatWidensAccessByRemovingAGrantNeedsPermission(t *testing.T) {
 		t.Error("the grant is still there")
 	}
 }
+
+func TestUndoFileThatEndsTheDefaultDenyNeedsPermission(t *testing.T) {
+	w := configured(t)
+	w.group.Must(fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root")}})
+	apply := func(files api.ApplyFiles) (body string, denies bool) {
+		body = w.Send(t, "POST", "/v1/apply/files", files, "Authorization", "Bearer root").Body.String()
+		return body, w.group.View().Grants.Policy().Deny
+	}
+	b, _ := fsm.Command{Op: fsm.ChangeAccess{Default: "allow"}}.Encode()
+	undo := apitest.Files("u", "floe-undo 1 "+w.group.View().ClusterID+"\n"+base64.StdEncoding.EncodeToString(b)+"\nend\n")
+
+	w.group.Must(fsm.SetAccessDefault{Deny: true})
+	if body, denies := apply(undo); !denies || !strings.Contains(body, "--allow-widening") {
+		t.Fatalf("without permission: %s", body)
+	}
+	undo.AllowWidening = true
+	if body, denies := apply(undo); denies {
+		t.Errorf("with permission: %s", body)
+	}
+
+	w.group.Must(fsm.SetAccessDefault{Deny: true})
+	if body, denies := apply(apitest.Files("s", "access default allow")); denies {
+		t.Errorf("a script that asks for it: %s", body)
+	}
+}

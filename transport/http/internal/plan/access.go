@@ -127,7 +127,7 @@ func (t Transition) gainOf(who string, role fsm.Role) string {
 		return who + " gains access to all topics, and becomes a full administrator" + remedy
 	case is == nil:
 		return who + " gains access to all topics, within its role" + remedy
-	case is.ByDefault() && role == "" && access.IsCertificate(who): // the default exempts the role cluster
+	case is.ByDefault() && role == "" && access.IsCertificate(who) && !t.isRevokedName(who): // the default exempts the role cluster
 		return who + " becomes a full administrator if it has the role cluster, and no running node has seen its certificate" + remedy
 	}
 	var gains []string
@@ -142,6 +142,16 @@ func (t Transition) gainOf(who string, role fsm.Role) string {
 		return ""
 	}
 	return who + " gains " + strings.Join(gains, ", ")
+}
+
+// isRevokedName reports whether a name was revoked without an exception, and no later certificate of it is known.
+func (t Transition) isRevokedName(who string) bool {
+	if _, isKnown := t.certificates()[who]; isKnown {
+		return false
+	}
+	return slices.ContainsFunc(t.After.Grants.Policy().Revoked, func(r access.Revocation) bool {
+		return r.Who == who && r.Before != 0 && r.Spared == ""
+	})
 }
 
 // Applying returns the permissions that apply to a principal, or to the clients in a range.
