@@ -97,7 +97,9 @@ func (rt *router) checkScraper(next http.Handler) http.Handler {
 
 // knowsTokens reports whether the node's tokens and grants may decide on a scrape. Otherwise they may have been withdrawn,
 // or have not arrived yet.
-func (rt *router) knowsTokens() bool { return rt.replica.check(standing.LocalRead) == nil }
+func (rt *router) knowsTokens() bool {
+	return rt.replica.check(standing.LocalRead) == nil && !rt.replica.hasOutdatedCredentials(rt.access)
+}
 
 // visibleMetrics omits the series that name a topic which the scraper may not see.
 type visibleMetrics struct {

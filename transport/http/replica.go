@@ -163,7 +163,7 @@ func (p *replica) setHeaders(w http.ResponseWriter, v *fsm.View) {
 // view returns the View pinned for a stale read, or else performs a linearizable read.
 func (p *replica) view(ctx context.Context) (*fsm.View, error) {
 	if v, ok := ctx.Value(staleViewKey{}).(*fsm.View); ok {
-		return v.VisibleTo(permissionsIn(ctx)), cmp.Or(p.check(standing.LocalRead), p.requireState(v))
+		return v.VisibleTo(permissionsIn(ctx)), cmp.Or(p.checkLocalRead(ctx), p.requireState(v))
 	}
 	return p.Read(ctx)
 }

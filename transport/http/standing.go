@@ -28,6 +28,9 @@ func (p *replica) admit(info *requestInfo) error {
 			return err
 		}
 	}
+	if err := p.checkFormer(info, kind); err != nil {
+		return err
+	}
 	if p.standing.Now().Decide(kind) == standing.Serve && info.authorize() == nil {
 		return nil // the usual case needs no timer
 	}
@@ -62,20 +65,38 @@ func (p *replica) awaitStart(r *http.Request) error {
 	return nil
 }
 
-// checkFormer refuses, on a former member, each request that is not about the node itself. Not every handler consults the
-// table: the lists of clients, counters and failed events do not read the state.
+// hasOutdatedCredentials reports whether the node requires credentials, but no longer hears of their withdrawal.
+func (p *replica) hasOutdatedCredentials(control *accessControl) bool {
+	return p.standing.Now().Phase == standing.Former && control.Required(p.View())
+}
+
+// checkFormer refuses each request that is not about the node itself, if the node cannot know whether the caller's credentials
+// are still valid. Not every handler consults the table: the lists of clients and counters do not read the state.
 func (p *replica) checkFormer(info *requestInfo, kind standing.Request) error {
-	now := p.standing.Now()
-	if now.Phase != standing.Former || info.endpoint.id == "getHandover" { // floe leave follows the hand-over there
+	if !p.hasOutdatedCredentials(info.control) {
 		return nil
 	}
-	if kind == standing.LocalRead && !stale(info.request) { // word the refusal as the handler would
-		kind = standing.Read
-		if t := info.endpoint.responseType; t == linesType || t == eventsType {
-			kind = standing.Stream
-		}
+	now, r, id := p.standing.Now(), info.request, info.endpoint.id
+	readsFailed := id == "listFailed" || id == "readFailed"
+	switch {
+	case id == "getHandover": // floe leave follows the hand-over there
+		return nil
+	case readsFailed && isFromThisMachine(r): // no other node has these events
+		return nil
+	case readsFailed:
+		return errorf(api.NotReady, "node %s is no longer a member of its cluster, and shows its failed events only on its own machine, "+
+			"with --stale", now.Node)
+	case kind != standing.LocalRead:
+		return now.Check(kind)
+	case r.Method != http.MethodGet:
+		return now.Check(standing.Change)
 	}
-	return now.Check(kind)
+	return &standing.Refusal{Standing: now, Request: standing.LocalRead} // a lack of quorum would suggest a stale read
+}
+
+// checkLocalRead returns an error unless the node serves its local replica to the caller now.
+func (p *replica) checkLocalRead(ctx context.Context) error {
+	return cmp.Or(p.check(standing.LocalRead), p.checkFormer(infoIn(ctx), standing.LocalRead))
 }
 
 // check returns an error unless the node serves a kind of request now.

@@ -3,6 +3,7 @@ package http_test
 import (
 	"context"
 	"errors"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -71,8 +72,7 @@ func TestStreamsEndWhenTheirNodeIsRemoved(t *testing.T) {
 		{"/v1/events?topic=A", 5 * time.Second, 9, 9, 9 * time.Second},
 		{"/v1/watch?from=1", 5 * time.Second, 0, 1, 5 * time.Second},
 		{"/v1/watch?from=1", 0, 0, 0, 0},
-		{"/v1/watch?from=1&stale=1", 5 * time.Second, 0, 1, 5 * time.Second},
-		{"/v1/watch?from=1&stale=1", 0, 0, 0, 0},
+		{"/v1/watch?from=1&stale=1", 0, 0, 1, time.Minute},
 	} {
 		virtual.Test(t, func(t *testing.T) {
 			start := time.Now()
@@ -91,6 +91,25 @@ func TestStreamsEndWhenTheirNodeIsRemoved(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestStaleWatchWithATokenEndsWhenItsNodeIsRemoved(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := newFixture(t, func(c *floehttp.Config) {
+			c.Standing = laterStanding{standing.Fixed{Phase: standing.Former}, time.Now().Add(time.Second)}
+		})
+		w.group.Must(tokenNamed("root", fsm.RoleCluster), fsm.CreateTopic{Name: "A"})
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		r := httptest.NewRequestWithContext(ctx, "GET", "/v1/watch?from=1&stale=1", nil)
+		r.Header.Set("Authorization", "Bearer root")
+		got := httptest.NewRecorder()
+		w.Handler.ServeHTTP(got, r)
+		if body := got.Body.String(); !strings.Contains(body, `"A"`) || !strings.Contains(body, "no longer a member") {
+			t.Error(body)
+		}
+	})
 }
 
 func TestOutdatedNodeSendsNoMoreQueuedEvents(t *testing.T) {

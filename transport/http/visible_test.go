@@ -99,11 +99,51 @@ func TestFormerMemberServesOnlyRequestsAboutItself(t *testing.T) {
 			continue
 		}
 		method, path, _ := strings.Cut(e.pattern, " ")
-		for query, why := range map[string]string{"": "node n1 ", "?stale=1": "node n1 is no longer a member"} {
+		for _, query := range []string{"", "?stale=1"} {
 			got := responseFor(s.Handler(), "root", httptest.NewRequest(method, path+query, nil))
-			if got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), why) {
-				t.Errorf("%s%s = %d %s, want 503 with %q", e.pattern, query, got.Code, got.Body, why)
+			body := got.Body.String()
+			if got.Code != http.StatusServiceUnavailable || !strings.Contains(body, "node n1 ") {
+				t.Errorf("%s%s = %d %s, want 503", e.pattern, query, got.Code, body)
 			}
+			suggestsStale := strings.Contains(body, string(api.NoQuorum))
+			if method == http.MethodGet && (suggestsStale || !strings.Contains(body, "node n1 is no longer a member")) {
+				t.Errorf("%s%s = %s", e.pattern, query, body)
+			}
+		}
+	}
+}
+
+// requestFrom returns a request that arrives at 192.0.2.9.
+func requestFrom(t *testing.T, from, path string) *http.Request {
+	local := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP("192.0.2.9")})
+	r := httptest.NewRequestWithContext(local, "GET", path, nil)
+	r.RemoteAddr = from
+	return r
+}
+
+func TestFormerMemberShowsItsFailedEventsOnlyOnItsMachine(t *testing.T) {
+	const own, other = "192.0.2.9:1", "192.0.2.1:1"
+	s := formerMember(t)
+	for _, test := range []struct{ from, token, path, want string }{
+		{own, "root", "/v1/failed?stale=1", `"files"`},
+		{own, "root", "/v1/failed/events?stale=1", "bad_request"},
+		{own, "wrong", "/v1/failed?stale=1", "unauthorized"},
+		{own, "root", "/v1/backup?stale=1", "no longer a member"},
+		{other, "root", "/v1/failed?stale=1", "only on its own machine"},
+		{other, "root", "/v1/failed/events?stale=1", "only on its own machine"},
+	} {
+		if got := responseFor(s.Handler(), test.token, requestFrom(t, test.from, test.path)).Body.String(); !strings.Contains(got, test.want) {
+			t.Errorf("%+v: %s", test, got)
+		}
+	}
+}
+
+func TestFormerMemberWithoutAuthenticationServesItsLastState(t *testing.T) {
+	s := New(Config{Group: rootGroup(t, fsm.DropToken{Name: "root"}), Nodes: troubledNodes{}, Standing: standing.Fixed{Phase: standing.Former}})
+	for _, path := range []string{"/v1/topics?stale=1", "/v1/failed?stale=1", "/v1/traffic", "/v1/status"} {
+		got := responseFor(s.Handler(), "", requestFrom(t, "192.0.2.1:1", path))
+		if got.Code != http.StatusOK || strings.Contains(got.Body.String(), "on its machine") {
+			t.Errorf("%s = %d %s", path, got.Code, got.Body)
 		}
 	}
 }
@@ -111,10 +151,7 @@ func TestFormerMemberServesOnlyRequestsAboutItself(t *testing.T) {
 func TestFormerMemberGivesItsCompleteStatusOnlyOnItsMachine(t *testing.T) {
 	s := formerMember(t)
 	statusFor := func(from string) string {
-		local := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP("192.0.2.9")})
-		r := httptest.NewRequestWithContext(local, "GET", "/v1/status", nil)
-		r.RemoteAddr = from
-		return responseFor(s.Handler(), "root", r).Body.String()
+		return responseFor(s.Handler(), "root", requestFrom(t, from, "/v1/status")).Body.String()
 	}
 
 	if got := statusFor("192.0.2.9:1"); !strings.Contains(got, "secret") {
@@ -180,6 +217,7 @@ func TestMetricsNameTopicsOnlyToScrapersThatMaySeeThem(t *testing.T) {
 		{"address with a grant", Config{Group: readerGroup(t)}, "", none, granted},
 		{"address with a grant, wrong token", Config{Group: readerGroup(t)}, "wrong", nil, granted},
 		{"former member", Config{Group: withoutGrants, Standing: standing.Fixed{Phase: standing.Former}}, "root", none, none},
+		{"former member, no authentication", Config{Group: readOnlyGroup(), Standing: standing.Fixed{Phase: standing.Former}}, "", all, all},
 		{"outdated member", Config{Group: withoutGrants, Standing: standing.Fixed{Phase: standing.Outdated}}, "root", none, none},
 	} {
 		test.config.Nodes, test.config.Collectors = stubNodes{}, []prometheus.Collector{events}

@@ -78,7 +78,7 @@ func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64
 // checkStanding fails on a node that learns of no further change, unless the client asks for its replica.
 func (s *historyService) checkStanding(r *http.Request) error {
 	if stale(r) {
-		return s.replica.check(standing.LocalRead)
+		return s.replica.checkLocalRead(r.Context())
 	}
 	return s.replica.check(standing.Stream)
 }

@@ -99,11 +99,11 @@ var table = [...]struct {
 			LocalRead: Serve, Read: Serve, Change: Serve, Inspection: Serve},
 	},
 	Outdated: {name: "outdated"},
-	// A former member hears of no withdrawal of access, so its last state must not decide who reads that state.
+	// A former member hears of no withdrawal of access, so with authentication on, the HTTP API refuses most local reads.
 	Former: {
 		name: "former", summary: "not a member of a cluster",
 		why:       "is no longer a member of its cluster; use another node, or floe join",
-		decisions: decisions{Traffic: Serve, Inspection: Serve},
+		decisions: decisions{Traffic: Serve, LocalRead: Serve, Inspection: Serve},
 	},
 	Stopping: {
 		name: "stopping", summary: "stopping", why: "is stopping",

@@ -97,7 +97,8 @@ func TestRemovedNodeServesNoStateToAnOldToken(t *testing.T) {
 		for _, command := range []string{"topics", "graph", "history", "token list", "backup " + filepath.Join(dir, "backup")} {
 			wantExit(t, removed.Floe(append(strings.Fields(command), "--stale")...), api.ExitUnreachable, "no longer a member", "floe join")
 		}
-		wantExit(t, removed.Floe("clients"), api.ExitUnreachable, "was removed from cluster", "floe join")
+		wantExit(t, removed.Floe("clients"), api.ExitUnreachable, "no longer a member", "floe join")
+		removed.Must("failed", "list", "--stale")
 		removed.Must("drain")
 		removed.Must("drain", "--undo")
 	}
