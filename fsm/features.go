@@ -94,7 +94,8 @@ const (
 	// ([SetGroup]).
 	Version11 = 11
 
-	// Version12 is the cluster version of the release after v0.14.0.
+	// Version12 is the cluster version of the release after v0.14.0. It adds:
+	//   - a [TakeOver] by a certificate from the address that has subscribed without one
 	Version12 = 12
 
 	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.

@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"floe/topics"
 	"floe/topics/access"
 )
 
@@ -23,12 +24,17 @@ func (o TakeOver) apply(d *draft) (Result, error) {
 	s := withoutGroup(o.Subscription)
 	old := d.Graph.FindSubscription(o.Topic, s.Identity)
 	asFound := old != nil && old.Group == "" && old.Serial == s.Serial && old.TakenOver == s.TakenOver
-	if !asFound || !d.samePrincipal(old.Owner, s.Owner) || !d.mayReceive(o.Topic, &s) {
+	if !asFound || !(d.samePrincipal(old.Owner, s.Owner) || d.gainedCertificate(old, &s)) || !d.mayReceive(o.Topic, &s) {
 		return Subscribe(o).apply(d)
 	}
 	s.TakenOver = d.at
 	d.Graph = d.Graph.WithSubscription(o.Topic, s)
 	return Result{Serial: s.Serial}, nil
+}
+
+// gainedCertificate reports whether a client with a certificate calls from the address that has subscribed without one.
+func (v *View) gainedCertificate(old, s *topics.Subscription) bool {
+	return v.Version >= Version12 && len(s.Credentials) > 0 && old.Owner != "" && s.Credentials[0].From == old.Owner
 }
 
 // samePrincipal reports whether an Ice client is the owner of a subscription. Clients without a certificate are known only

@@ -31,6 +31,28 @@ func TestOnlyTheSamePrincipalTakesOver(t *testing.T) {
 	}
 }
 
+func TestCertificateTakesOverFromItsOwnAddressFromVersion12(t *testing.T) {
+	for _, c := range []struct {
+		version     uint32
+		owner, from string
+		want        bool
+	}{
+		{fsm.Version12, "10.9.0.1", "10.9.0.1", true},
+		{fsm.Version11, "10.9.0.1", "10.9.0.1", false},
+		{fsm.Version12, "10.9.0.1", "10.9.0.2", false},
+		{fsm.Version12, "cert:a", "10.9.0.1", false},
+		{fsm.Version12, "", "", false},
+	} {
+		n := nodeAt(c.version)
+		n.mustAll(t, fsm.CreateTopic{Name: "t"}, mayOnlySubscribe("cert:b", "t"), subscribeAs(c.owner, "t"))
+		op := takeOverBy("cert:b", &n.View().Graph.Topic("t").Subscriptions[0])
+		op.Subscription.Credentials = []topics.Credential{{ID: "b", From: c.from}}
+		if err := n.op(op).Err(); (err == nil) != c.want {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
 func TestTakeOverKeepsTheSerialAndVoidsEarlierVerdicts(t *testing.T) {
 	n := nodeAt(fsm.Version7)
 	n.mustAll(t, fsm.CreateTopic{Name: "t"}, subscribeAs("cert:a", "t"))

@@ -169,9 +169,9 @@ var table = []Entry{
 	{
 		Code:    Denied,
 		Warning: true,
-		Meaning: "A NATS subscription lacks its grant or was refused, or a client is refused for its role as a worker of a queue group that has others.",
-		Risk:    "That client gets none of those events.",
-		Remedy:  "Run `floe status`. Stop the client that it names, or give it the grant or the role `publish`. After a refusal, the client must subscribe again.",
+		Meaning: "A NATS subscription lacks its grant or was refused, or a client is refused for its role as a worker of a queue group that has others. Or an Ice client over TLS was refused in the last ten minutes.",
+		Risk:    "That client gets none of those events. A linked IceStorm that is refused drops its events.",
+		Remedy:  "Run `floe status`. Stop the client that it names, or give it the grant, the role `publish` or a certificate. After a refusal, the client must subscribe again.",
 	},
 	{
 		Code:    Insecure,

@@ -1,6 +1,7 @@
 package certs_test
 
 import (
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"io"
@@ -218,6 +219,10 @@ func TestOnlyThisClustersCertificatesAreAdministratorsOverIce(t *testing.T) {
 	ours := testca.From(t, own.Authority)
 	forger := testca.From(t, new(*other.Authority))
 	forger.Cluster = "demo"
+	unnamed := newTestCA(t, "other")
+	unnamed.Cert.URIs = nil
+	unnamed.Cert = must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, unnamed.Cert, unnamed.Cert, unnamed.Key.Public(), unnamed.Key))))
+	thirdParty := testca.From(t, unnamed.Authority)
 	for _, tt := range []struct {
 		name    string
 		ownCert bool
@@ -230,6 +235,7 @@ func TestOnlyThisClustersCertificatesAreAdministratorsOverIce(t *testing.T) {
 		{"the node's name first", true, "other", ours.Client("c", fsm.RoleCluster, time.Hour), fsm.RoleOperate},
 		{"no name of our own", false, "", ours.Client("c", fsm.RoleCluster, time.Hour), fsm.RoleOperate},
 		{"theirs", true, "demo", other.Client("c", fsm.RoleCluster, time.Hour), fsm.RoleOperate},
+		{"their name from a third party", true, "demo", thirdParty.Client("c", fsm.RoleCluster, time.Hour), fsm.RoleOperate},
 		{"their reader", true, "demo", other.Client("c", fsm.RoleRead, time.Hour), fsm.RoleRead},
 		{"our name from their CA", true, "demo", forger.Client("c", fsm.RoleCluster, time.Hour), fsm.RoleOperate},
 	} {
@@ -238,7 +244,7 @@ func TestOnlyThisClustersCertificatesAreAdministratorsOverIce(t *testing.T) {
 			files = own.iceFiles("n1", time.Hour)
 		}
 		files.CA = t.TempDir() + "/both.crt"
-		testca.Write(t, files.CA, ours, other)
+		testca.Write(t, files.CA, ours, other, thirdParty)
 		ice := must(certs.OpenIce(files, nil))
 		ice.SetCluster(tt.cluster)
 		if h, err := ice.Identify(testca.Presented(tt.cert), netip.Addr{}); err != nil || h.Role != tt.want {

@@ -47,7 +47,7 @@ func (f *Face) changeAs(ctx context.Context, r *server.Request, opFor func(*auth
 		Permit: func(v *fsm.View) error {
 			client = r.Access().Current()
 			op = opFor(client)
-			return v.Permits(client.Permissions, op)
+			return permits(v, client, op)
 		},
 		Submit: func(ctx context.Context) (err error) {
 			reason := f.impaired()

@@ -3,11 +3,14 @@ package ice
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"reflect"
+	"slices"
 
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 	"floe/transport/internal/auth"
 )
@@ -38,6 +41,28 @@ var sharedOperations = map[string]bool{
 
 // permissions returns the permissions of r's client, or nil if nothing limits it.
 func permissions(r *server.Request) *access.Permissions { return r.Access().Current().Permissions }
+
+// permits returns the denial of a change, or nil. A subscriber that has got a certificate may still remove the subscription
+// that it made without one.
+func permits(v *fsm.View, d *auth.Decision, op fsm.Op) error {
+	if o, ok := op.(fsm.Unsubscribe); ok && d.Permissions.Allows(access.Subscribe, o.Topic) {
+		if s := v.Graph.FindSubscription(o.Topic, o.Identity); s != nil && belongsTo(s, d.Client.Addr) {
+			return nil
+		}
+	}
+	return v.Permits(d.Permissions, op)
+}
+
+// belongsTo reports whether a subscription was made from an address without credentials, or was imported and leads there.
+func belongsTo(s *topics.Subscription, from netip.Addr) bool {
+	if _, byToken := access.TokenName(s.Owner); s.Owner != "" && !byToken {
+		return s.Owner == access.Client{Addr: from}.String()
+	}
+	return slices.ContainsFunc(unmarshal(s.Proxy).Endpoints, func(e proto.Endpoint) bool {
+		host, err := netip.ParseAddr(e.Host)
+		return err == nil && host.Unmap() == from
+	})
+}
 
 // ownedBy returns s with d's client as its owner.
 func ownedBy(v *fsm.View, d *auth.Decision, s topics.Subscription) topics.Subscription {

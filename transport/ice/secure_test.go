@@ -5,15 +5,20 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
+	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/testca"
+	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/transport/certs"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )
@@ -159,4 +164,59 @@ func TestSubscribingAnOwnObjectNeedsTheRulesOfItsOperations(t *testing.T) {
 			t.Errorf("%s: got %s with %d subscriptions, want %s", rules, got, stored, want)
 		}
 	}
+}
+
+func TestCertificateMayRemoveWhatItsAddressHasSubscribed(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newGroup(t, "IceStorm", makeTopics("a")...)
+		f := startFace(t, g, func(c *Config) { c.Server.Verify = func([]*x509.Certificate) error { return nil } })
+		c := f.dialTLS(t, fsm.RoleRead, true)
+		for i, tt := range []struct{ owner, host, want string }{
+			{"127.0.0.1", "10.0.0.9", "ok"},
+			{"10.0.0.9", "127.0.0.1", "denied"},
+			{"cert:other", "127.0.0.1", "denied"},
+			{"", "127.0.0.1", "ok"},
+			{"token:importer", "127.0.0.1", "ok"},
+			{"", "10.0.0.9", "denied"},
+		} {
+			p := proto.NewProxy(obj("s", fmt.Sprint(i)), proto.Endpoint{Type: proto.EndpointTCP, Host: tt.host, Port: 1})
+			id := topics.Identity(p.Identity)
+			g.must(t, fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: id, Proxy: marshal(&p), Owner: tt.owner}})
+			got := outcomes(c.call(obj("IceStorm", "topic.a"), "unsubscribe", proto.ModeIdempotent,
+				func(b []byte) []byte { return proto.AppendProxy(b, &p, proto.Encoding11) }))
+			if gone := g.View().Graph.FindSubscription("a", id) == nil; got != tt.want || gone != (tt.want == "ok") {
+				t.Errorf("%+v: got %s, removed %t", tt, got, gone)
+			}
+		}
+
+		p := proto.NewProxy(obj("s", "granted"), proto.Endpoint{Type: proto.EndpointTCP, Host: "h", Port: 1})
+		g.must(t, fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity(p.Identity), Proxy: marshal(&p), Owner: "127.0.0.1"}},
+			fsm.SetGrant{Grant: access.Grant{Who: "cert:c", Publish: []string{"a"}}})
+		publisher := f.dialTLS(t, fsm.RolePublish, true)
+		if got := outcomes(publisher.call(obj("IceStorm", "topic.a"), "unsubscribe", proto.ModeIdempotent,
+			func(b []byte) []byte { return proto.AppendProxy(b, &p, proto.Encoding11) })); got != "denied" {
+			t.Errorf("without the permission to subscribe: %s", got)
+		}
+	})
+}
+
+func TestHandshakeIsReportedOnlyIfTheCertificateIsTheCause(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var reported atomic.Int32
+		f := startFace(t, newGroup(t, "IceStorm"), func(c *Config) { c.Server.BadCertificate = func(netip.Addr, error) { reported.Add(1) } })
+		cert := []tls.Certificate{testca.New(t, "demo").Client("c", fsm.RoleRead, time.Hour)}
+		for _, tt := range []struct {
+			verdict error
+			want    int32
+		}{{certs.ErrNoCertificate, 1}, {&tls.CertificateVerificationError{Err: io.EOF}, 1}, {io.ErrUnexpectedEOF, 0}} {
+			l := memnet.Listen(t)
+			go f.Serve(l, server.Transport{Name: "ssl", TLS: &tls.Config{Certificates: cert,
+				VerifyConnection: func(tls.ConnectionState) error { return tt.verdict }}})
+			_, err := readMessage(tls.Client(memnet.Dial(t, l.Addr().String()), &tls.Config{InsecureSkipVerify: true}))
+			virtual.Wait()
+			if got := reported.Swap(0); err == nil || got != tt.want {
+				t.Errorf("%v: %d reports, error %v", tt.verdict, got, err)
+			}
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"net/netip"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -23,6 +24,8 @@ type Config struct {
 	// Verify, if set, checks a client certificate that the handshake requested but did not verify. If it returns an
 	// error, the client is served as one without a certificate.
 	Verify func(chain []*x509.Certificate) error
+	// BadCertificate, if set, is told of each client whose handshake fails for a missing or unacceptable certificate.
+	BadCertificate func(from netip.Addr, err error)
 	// Authorizer, if set, provides [Request.Access]. A connection is closed when its certificate is no longer valid.
 	Authorizer *auth.Authorizer
 	// Hold, if set, may delay the requests of a new connection, which is validated and gets heartbeats meanwhile. If it

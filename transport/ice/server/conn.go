@@ -149,6 +149,7 @@ func (c *conn) open() error {
 	if t.TLS != nil {
 		secure := tls.Server(c.stream, t.TLS)
 		if err := secure.HandshakeContext(c.listener.server.ctx); err != nil {
+			c.reportCertificate(err)
 			return fmt.Errorf("tls: %w", err)
 		}
 		c.stream = secure

@@ -2,6 +2,7 @@ package server
 
 import (
 	"crypto/tls"
+	"errors"
 
 	"floe/topics/access"
 	"floe/transport/certs"
@@ -25,6 +26,14 @@ func (c *conn) identify(verified *tls.ConnectionState) error {
 	}
 	c.request.client.access = c.config.Authorizer.Open(credentials, verified)
 	return c.request.Access().Current().Err
+}
+
+// reportCertificate passes the error of a handshake to Config.BadCertificate, if the client's certificate has caused it.
+func (c *conn) reportCertificate(err error) {
+	isCause := errors.Is(err, certs.ErrNoCertificate) || errors.As(err, new(*tls.CertificateVerificationError))
+	if isCause && c.config.BadCertificate != nil {
+		c.config.BadCertificate(c.addr, err)
+	}
 }
 
 // watchCertificate closes the connection when its certificate stops being valid, until stop is called.

@@ -66,6 +66,7 @@ type gate struct {
 	log hclog.Logger
 
 	logged seldom.Lines[netip.Addr] // rate-limits the log per listener and address
+	secure refusedTLS
 
 	mu      sync.Mutex
 	refused map[string]uint64 // keyed by the listener's metric label
@@ -116,6 +117,9 @@ func (g *gate) admits(listener, what string, ranges []netip.Prefix, at, from net
 		return true
 	}
 	g.count(listener)
+	if listener == "ssl" || listener == "wss" {
+		g.secure.forAddress(ip)
+	}
 	if withheld, ok := g.logged.May(listener, ip, time.Now()); ok {
 		g.log.Warn(what+" refused by --allow-from", "listener", at, "peer", from, "suppressed", withheld)
 	}

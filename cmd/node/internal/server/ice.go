@@ -81,7 +81,7 @@ func (n *Node) makeIce() error {
 	}
 	serving := server.Config{
 		MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout,
-		Connections: o.MaxConnections, PerAddress: o.MaxPerAddress,
+		Connections: o.MaxConnections, PerAddress: o.MaxPerAddress, BadCertificate: n.gate.secure.forCertificate,
 	}
 	if o.Hooks.FirstStart != nil {
 		serving.Hold = n.standing.holdRequests

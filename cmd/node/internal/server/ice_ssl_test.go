@@ -2,6 +2,7 @@ package server
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -125,4 +126,43 @@ func TestStatusNamesAPublisherWithTheRoleRead(t *testing.T) {
 			t.Errorf("later: %q", got)
 		}
 	})
+}
+
+func TestStatusNamesTheLastRefusedTLSClient(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g, site := newGate(hclog.NewNullLogger()), tlsNode().AllowFrom
+		from := netAddress("10.9.9.9:1")
+		want := func(text string) {
+			t.Helper()
+			if got := strings.Join(g.secure.warnings(), ""); !strings.Contains(got, text) || text == "" && got != "" {
+				t.Errorf("got %q, want %q", got, text)
+			}
+		}
+		g.admits("tcp", "connection", site, from, from)
+		g.admits("ssl", "connection", site, from, netAddress("10.0.0.7:1"))
+		want("")
+		g.admits("wss", "connection", site, from, from)
+		want("from 10.9.9.9: add it to --allow-from")
+		g.secure.forCertificate(ipOf(from), fmt.Errorf("%w: the remedy", certs.ErrNoCertificate))
+		want("no certificate: the remedy")
+		g.secure.forCertificate(ipOf(from), &tls.CertificateVerificationError{Err: errors.New("text of the client")})
+		time.Sleep(lossReport - time.Second)
+		want("from the trusted CAs")
+		time.Sleep(time.Second)
+		want("")
+	})
+}
+
+func TestIceSSLDecidesWhoNeedsACertificate(t *testing.T) {
+	c := tlsNode()
+	c.AllowFromFor = map[string][]netip.Prefix{"ice-ssl": everyHost}
+	o := optionsOf(t, c)
+	for verify, want := range []bool{false, false, true} {
+		for _, listener := range []string{"ice-ssl", "ice-wss"} {
+			ssl := iceconfig.Communicator{SSL: &certs.IceSSL{VerifyPeer: verify, PlatformCAs: true}}
+			if o.requiresCertificate(ssl, listener) != want || o.admitsNobody(ssl, listener) {
+				t.Errorf("VerifyPeer=%d at %s: want a certificate required = %t, and no refusal to start", verify, listener, want)
+			}
+		}
+	}
 }
