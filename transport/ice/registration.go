@@ -26,7 +26,10 @@ type Adapter struct {
 
 const (
 	registerTimeout = 5 * time.Second
-	withdrawTimeout = 2 * time.Second
+	// registerRetryTimeout outlasts the wait at several filtered endpoints of the locator and of the registry. The start
+	// of a node waits only for the first attempt.
+	registerRetryTimeout = 30 * time.Second
+	withdrawTimeout      = 2 * time.Second
 )
 
 // hasID reports whether id names the adapter or its replica group.
@@ -94,7 +97,11 @@ func (r *registration) renew(ctx context.Context) {
 }
 
 func (r *registration) register(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
+	limit := registerTimeout
+	if r.failure != "" {
+		limit = registerRetryTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if !r.accepted { // IceGrid blocks lookups until the adapter is registered
 		return r.registry.setAdapter(ctx, &r.adapter, &r.proxy)
