@@ -23,10 +23,16 @@ const (
 // hostOf returns the host of an endpoint. Ice takes an empty one for the local machine.
 func hostOf(e proto.Endpoint) string { return cmp.Or(e.Host, "127.0.0.1") }
 
+// hidesReceiver reports whether an endpoint says nothing about the host that receives the events.
+func hidesReceiver(e proto.Endpoint) bool {
+	address, _ := netip.ParseAddr(e.Host) // a host name is no multicast address
+	return e.Opaque() || address.IsMulticast()
+}
+
 // splitHosts returns the IP addresses and the host names in a proxy.
 func splitHosts(p proto.Proxy) (addresses []netip.Addr, names []string) {
 	for _, e := range p.Endpoints {
-		if e.Opaque() {
+		if hidesReceiver(e) {
 			continue
 		}
 		if address, err := netip.ParseAddr(hostOf(e)); err == nil {
@@ -52,8 +58,7 @@ func unresolvedHosts(v *fsm.View, all []subscriber) (hosts []string) {
 
 // addresses returns the known addresses of a proxy, and reports whether it has no others.
 func (k *Keeper) addresses(p proto.Proxy) (all []netip.Addr, complete bool) {
-	isOpaque := func(e proto.Endpoint) bool { return e.Opaque() }
-	complete = len(p.Endpoints) > 0 && !slices.ContainsFunc(p.Endpoints, isOpaque)
+	complete = len(p.Endpoints) > 0 && !slices.ContainsFunc(p.Endpoints, hidesReceiver)
 
 	all, names := splitHosts(p)
 	for _, name := range names {

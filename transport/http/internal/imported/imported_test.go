@@ -101,6 +101,7 @@ func TestChangeOfAccessJudgesAnImportByTheAddressesInItsProxy(t *testing.T) {
 			change: fsm.Batch{Ops: []fsm.Op{fsm.ChangeAccess{Set: []access.Grant{network.Grant}, Default: "deny"}}}, wantOwner: "10.1.0.50"},
 		"destroyed topic": {proxy: "s@Adapter",
 			change: fsm.Batch{Ops: []fsm.Op{fsm.ChangeAccess{Default: "deny"}, fsm.DestroyTopic{Name: "T"}}}},
+		"multicast": {proxy: "s -d:udp -h 239.1.1.1 -p 1", wantRefusal: "floe unsubscribe T s,"},
 		"adapter":   {proxy: "s@Adapter", wantRefusal: "floe unsubscribe T s,"},
 		"dead name": {proxy: "s:tcp -h 10.9.0.50 -p 1:tcp -h dead -p 1", wantRefusal: "floe unsubscribe T s,"},
 		"ssl beside a certificate's grant": {proxy: "s:ssl -h 10.9.0.50 -p 1", state: []fsm.Op{grant("cert:app", "T")},
