@@ -182,15 +182,23 @@ func TestRemovalsAtTwoNodesDoNotOpenTheCluster(t *testing.T) {
 		others          []fsm.Op
 		removed, status string
 		proposals       int
+		tls             bool
 	}{
-		"the last two":   {removed: "root", status: "400", proposals: 1},
-		"two of three":   {others: []fsm.Op{tokenNamed("third", fsm.RoleCluster)}, removed: "root", status: "200", proposals: 2},
-		"an app's token": {others: []fsm.Op{tokenNamed("app", fsm.RoleRead)}, removed: "app", status: "200", proposals: 1},
+		"the last two":          {removed: "root", status: "400", proposals: 1},
+		"two of three":          {others: []fsm.Op{tokenNamed("third", fsm.RoleCluster)}, removed: "root", status: "200", proposals: 2},
+		"beside an app's token": {others: []fsm.Op{tokenNamed("third", fsm.RoleCluster), tokenNamed("app", fsm.RoleRead)}, removed: "root", status: "200", proposals: 2},
+		"under TLS":             {others: []fsm.Op{tokenNamed("third", fsm.RoleCluster)}, tls: true, removed: "root", status: "200", proposals: 1},
+		"an app's token":        {others: []fsm.Op{tokenNamed("app", fsm.RoleRead)}, removed: "app", status: "200", proposals: 1},
 	} {
 		group := &racedGroup{Group: apitest.NewGroup(), other: fsm.DropToken{Name: "second"}}
 		group.Must(tokenNamed("root", fsm.RoleCluster), tokenNamed("second", fsm.RoleCluster))
 		group.Must(c.others...)
-		w := newFixture(t, func(config *floehttp.Config) { config.Group = group })
+		w := newFixture(t, func(config *floehttp.Config) {
+			config.Group = group
+			if c.tls {
+				config.TLS = &tls.Config{}
+			}
+		})
 
 		got := w.withToken(t, "root", "DELETE /v1/tokens?name="+c.removed)
 		if !strings.HasPrefix(got, c.status) || !group.View().HasRights() || len(group.Proposals()) != c.proposals {

@@ -161,3 +161,12 @@ func TestNodeInNoClusterReportsOnlyItsOwnHandover(t *testing.T) {
 		}
 	}
 }
+
+func TestStartingNodeWithoutAuthenticationServesAStaleReadAtOnce(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := newFixture(t, func(c *floehttp.Config) { c.Standing = standing.Fixed{Phase: standing.Starting} })
+		if status, body, _ := w.Do(t, "GET", "/v1/topics?stale=1", nil); status != 200 {
+			t.Errorf("%d %s", status, body)
+		}
+	})
+}

@@ -250,3 +250,45 @@ func TestFindingsStayShortForManyClientsAndSubscriptions(t *testing.T) {
 		}
 	})
 }
+
+func TestReaderIsToldOnceOfEachWithheldGroupAndOfNoOther(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := startWithRoles(t)
+		reader := n.withRole(fsm.RoleRead)
+		reader.talk("SUB jobs.* w 1|SUB jobs.* w 2|SUB plain w 3|PING|", "PONG|")
+
+		n.declare(fsm.Policy{Pattern: "jobs.a", Durable: true})
+		time.Sleep(2 * groupCheckInterval)
+		reader.talk("PING|", noticeOfRole("jobs.* w")+"PONG|")
+		n.wantFinding(finding.DeliveryStuck, `of topic "jobs.a", because`, "so the events wait")
+		if got := n.server.Findings()[0].Topic; got != "jobs.a" {
+			t.Errorf("the finding has the topic %q", got)
+		}
+
+		n.declare(fsm.Policy{Pattern: "jobs.b", Durable: true})
+		time.Sleep(2 * groupCheckInterval)
+		reader.talk("PING|", "PONG|")
+		n.wantFinding(finding.DeliveryStuck, "and 1 more")
+		if got := n.server.Findings()[0].Topic; got != "" {
+			t.Errorf("a finding about two topics has the topic %q", got)
+		}
+	})
+}
+
+func TestAdviceForARefusedWorkerFitsItsCredentials(t *testing.T) {
+	for principal, want := range map[string]string{"cert:a": "floe cert client", "token:a": "floe token add"} {
+		got := restriction{principal: principal}.workerFinding(finding.Denied, "client", []string{"orders"})
+		if !strings.Contains(got.Text, want) {
+			t.Errorf("%s: %q lacks %q", principal, got.Text, want)
+		}
+	}
+}
+
+func TestFindingNamesTheGrantOfAClientWithoutCredentials(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := startDurable(t, 1<<20)
+		n.do(fsm.SetGrant{Grant: access.Grant{Who: "127.0.0.0/8", Subscribe: []string{"other"}}})
+		n.connect("").talk("SUB news 1|", violation("Subscription to", "news"))
+		n.wantFinding(finding.Denied, "floe access grant 127.0.0.0/8 --subscribe")
+	})
+}

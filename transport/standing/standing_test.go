@@ -66,3 +66,15 @@ func TestAwaitDecidesAgainAfterAChange(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestFormerMemberServesOnlyItsOpenTrafficAndItsOwnState(t *testing.T) {
+	for r := range requests {
+		want := Refuse
+		if r == Traffic || r == LocalRead || r == Inspection {
+			want = Serve
+		}
+		if got := (Standing{Phase: Former}).Decide(r); got != want {
+			t.Errorf("request %d: %v, want %v", r, got, want)
+		}
+	}
+}

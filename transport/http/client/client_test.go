@@ -562,3 +562,21 @@ func TestTextThatIsNotUTF8IsNotSent(t *testing.T) {
 		wantKind(t, err, api.InvalidName, "not UTF-8")
 	})
 }
+
+func TestRemovalPermitsWideningOnlyOnRequest(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		queries := make(chan string, 1)
+		c, _ := tappedClient(t, client.Config{Addresses: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
+			queries <- r.URL.RawQuery
+			answerAnything(w, r)
+		})}})
+
+		for _, allow := range []bool{false, true} {
+			_, err := c.RevokeGrantWith(t.Context(), "cert:a", false, client.RemovalOptions{AllowWidening: allow})
+			mustSucceed(t, err)
+			if query := <-queries; strings.Contains(query, "allow_widening=true") != allow {
+				t.Errorf("with AllowWidening %t, the query is %q", allow, query)
+			}
+		}
+	})
+}

@@ -322,3 +322,25 @@ func TestRedirectsThatExposeNoTokenAreFollowedUpToALimit(t *testing.T) {
 		wantKind(t, topicsVia(secret, redirectTo("")), api.Unreachable, "stopped after 10 redirects")
 	})
 }
+
+func TestOnlyASecretInPlaintextCausesACheck(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		node := func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/v1/" {
+				t.Error("the client has checked for plaintext")
+			}
+			answerAnything(w, r)
+		}
+		withTLS := serveWithTLS(t, memnet.Listen(t), node)
+		trusting := withTLS.Client().Transport.(*http.Transport).TLSClientConfig
+
+		for _, config := range []client.Config{
+			{Addresses: []string{serveEveryPath(t, node)}},
+			{Addresses: []string{withTLS.URL}, TLS: trusting, Token: secret},
+		} {
+			c, _ := tappedClient(t, config)
+			_, err := c.Join(t.Context(), []string{"n1"}, "")
+			mustSucceed(t, err)
+		}
+	})
+}

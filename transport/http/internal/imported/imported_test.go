@@ -145,6 +145,20 @@ func TestChangeOfAccessJudgesAnImportByTheAddressesInItsProxy(t *testing.T) {
 	}
 }
 
+func TestKeptImportOfAnAdministratorDependsOnItsNetworksGrant(t *testing.T) {
+	op := subscribe(t, "s:tcp -h 10.1.0.50 -p 1", "token:root").(fsm.Subscribe)
+	op.Subscription.ByAdmin = true
+	root := fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root")}}
+	state := newCluster(root, op, grant("10.1.0.0/24", "T"))
+
+	if err := state.change(t, grant("token:root")); err != nil {
+		t.Fatal(err)
+	}
+	if s := state.subscription(); s == nil || s.Owner != "10.1.0.50" || s.ByAdmin {
+		t.Errorf("got %+v, want a subscription of 10.1.0.50 that is not exempt", s)
+	}
+}
+
 func TestChangeThatRemovesNoImportIsProposedUnchanged(t *testing.T) {
 	state := newCluster(subscribe(t, "s@Adapter", ""))
 	if err := state.change(t, grant("10.1.0.0/24", "T")); err != nil {

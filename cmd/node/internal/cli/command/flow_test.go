@@ -92,3 +92,29 @@ func TestPlanIsShownOnStderrBeforeAQuestionAndOtherwiseOnStdout(t *testing.T) {
 		}
 	}
 }
+
+func TestWideningNeedsItsFlagOrAYesToAPreviewThatShowsIt(t *testing.T) {
+	for _, tt := range []struct {
+		flags        string
+		widens, want bool
+	}{
+		{flags: "", widens: true, want: true},
+		{flags: "", widens: false, want: false},
+		{flags: "--yes", widens: true, want: false},
+		{flags: "--yes --allow-widening", widens: true, want: true},
+	} {
+		s := &Session{Process: Process{In: console.ControllingTerminal{}, Out: io.Discard, Err: io.Discard}}
+		s.Prompt = func(string) (string, error) { return "y", nil }
+		c := &Call{Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
+		AddPlanFlags(c.Flags)
+		AddWideningFlag(c.Flags, "")
+		if err := c.Flags.Parse(strings.Fields(tt.flags)); err != nil {
+			t.Fatal(err)
+		}
+
+		err := s.ObtainConsent(c, Preview{Widens: tt.widens, Show: func(*Session) {}})
+		if err != nil || c.AllowsWidening() != tt.want {
+			t.Errorf("%+v: allowed = %t, error = %v", tt, c.AllowsWidening(), err)
+		}
+	}
+}
