@@ -98,7 +98,9 @@ func TestRemovedNodeServesNoStateToAnOldToken(t *testing.T) {
 			wantExit(t, removed.Floe(append(strings.Fields(command), "--stale")...), api.ExitUnreachable, "no longer a member", "floe join")
 		}
 		wantExit(t, removed.Floe("clients"), api.ExitUnreachable, "no longer a member", "floe join")
-		removed.Must("failed", "list", "--stale")
+		if o := removed.Floe("failed", "list", "--stale"); !strings.Contains(o.Stdout, "RECEIVER") { // it lacks the members' files
+			t.Errorf("failed list on the node's machine: %v", o)
+		}
 		removed.Must("drain")
 		removed.Must("drain", "--undo")
 	}
