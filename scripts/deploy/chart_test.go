@@ -261,20 +261,6 @@ func TestChartWithoutAClusterRendersAScaleDownHookNamedAfterTheValues(t *testing
 	}
 }
 
-func TestChartRendersNoScaleDownHookForAnImageWithoutTheCommand(t *testing.T) {
-	t.Parallel()
-	for tag, want := range map[string]bool{
-		"v0.6.0": false, "0.6": false, "0.3.0-site1": false, "v0.6.0@sha256:0123": false,
-		"v0.7.0-dev": true, "0.10.0": true, "1.0.6": true, "latest": true,
-	} {
-		text, err := helm(t, "template", "floe", chart, "--set-string", "image.tag="+tag)
-		must(t, err)
-		if got := strings.Contains(text, "helm.sh/hook"); got != want {
-			t.Errorf("%s: has a hook = %t, want %t", tag, got, want)
-		}
-	}
-}
-
 func TestChartScaleDownHookWaitsForNoSecretOrSidecarAndCanBeOmitted(t *testing.T) {
 	t.Parallel()
 	for omit, want := range map[string]int{"null": 1, "false": 1, "true": 0} {

@@ -2,14 +2,10 @@ package doctest_test
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go"
-
-	"floe/scripts/floetest"
 )
 
 // threeHosts holds the addresses of n1, n2 and n3 in the manual.
@@ -139,9 +135,7 @@ func drillNodePerHost(d *drill) {
 }
 
 func drillUpgrade(d *drill) {
-	releases := strings.Fields(read(d.t, root+"/scripts/e2e/cluster/testdata/releases/releases.txt"))
-	d.run("mkdir old")
-	d.must(os.Symlink(floetest.BuildRelease(d.t, releases[len(releases)-1]), filepath.Join(d.dir, "old/floe")))
+	d.installLastRelease()
 	const oldPath, newPath = "PATH=$PWD/old:$PATH ", "PATH=$PWD/bin:$PATH "
 	d.run("export " + oldPath)
 	bootstrap, upgrade := d.open("clustering.md#bootstrap-a-cluster"), d.open("upgrades.md#rolling-upgrade")
@@ -165,7 +159,6 @@ func drillUpgrade(d *drill) {
 	d.run(upgrade.quote("floe members"))
 	d.run(upgrade.quote("floe status --json") + " | grep " + upgrade.quote("cluster_version"))
 	d.check("upgrade the client", unnoticed)
-	restart("downgrade after the last node", oldPath, "n3", "n2", "n1") // both have the same cluster version
 
 	d.runLines("stop n1\nstop n2\nstop n3\nrm -r n1 n2 n3\nexport " + oldPath)
 	d.allowRouteChange()

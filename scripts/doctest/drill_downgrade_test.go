@@ -4,38 +4,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
+	"floe/fsm"
 	"floe/scripts/floetest"
 )
 
-// installRelease builds a release, and returns the command that runs it.
-func (d *drill) installRelease(version string) string {
+// installLastRelease builds the newest release as old/floe.
+func (d *drill) installLastRelease() {
 	releases := strings.Fields(read(d.t, root+"/scripts/e2e/cluster/testdata/releases/releases.txt"))
-	commit := releases[slices.Index(releases, version)+1]
-	d.run("mkdir " + version)
-	d.must(os.Symlink(floetest.BuildRelease(d.t, commit), filepath.Join(d.dir, version, "floe")))
-	return version + "/floe"
-}
-
-// restartAfterImportRace acts as the supervisor of v0.6.0. A replica of that release exits if it asks for the others'
-// databases just after one of them has imported its own.
-func (d *drill) restartAfterImportRace() {
-	for _, n := range d.background {
-		if n.stopped || !strings.HasPrefix(n.line, "v0.6.0/") {
-			continue
-		}
-		select {
-		case <-n.done:
-		default:
-			continue
-		}
-		if strings.Contains(read(d.t, n.outputPath), "import IceStorm's database: node ") {
-			n.stopped = true
-			d.start(&backgroundCommand{line: n.line, data: n.data})
-		}
-	}
+	d.run("mkdir old")
+	d.must(os.Symlink(floetest.BuildRelease(d.t, releases[len(releases)-1]), filepath.Join(d.dir, "old/floe")))
 }
 
 func drillDowngradeIceBox(d *drill) { d.downgradeIceBox([]string{"db/floe"}) }
@@ -44,11 +23,12 @@ func drillDowngradeReplicas(d *drill) {
 	d.downgradeIceBox([]string{"db0/floe-0", "db1/floe-1", "db2/floe-2"})
 }
 
-// downgradeIceBox goes back to older releases in both ways, on a service that has these data directories. Each way must
+// downgradeIceBox goes back to the last release in both ways, on a service that has these data directories. Each way must
 // keep a subscriber that IceStorm's old database lacks.
 func (d *drill) downgradeIceBox(dirs []string) {
 	d.useOnlyIceConfig()
-	v5, v6 := d.installRelease("v0.5.0"), d.installRelease("v0.6.0")
+	d.installLastRelease()
+	const older = "old/floe"
 	config := "/etc/icestorm.config"
 	restart := func(program string) { d.restartService(program + " --Ice.Config=" + config) }
 	const stopAll = "stop service\nstop replica2\nstop replica1\nstop replica0"
@@ -62,11 +42,11 @@ func (d *drill) downgradeIceBox(dirs []string) {
 		restart("icebox")
 	}
 	d.addIceClients("UnderIceStorm")
-	restart(v6)
+	restart(older)
 	d.check("replace icebox", iceStormStops)
 	upgrade := func() {
 		restart("floe")
-		d.retry("floe status --json --ice-config " + config + ` | grep -E '"cluster_version": ?([89]|[0-9]{2})'`)
+		d.retry(fmt.Sprintf(`floe status --json --ice-config %s | grep -E '"cluster_version": ?%d'`, config, fsm.ProgramVersion))
 		d.check("upgrade", outage)
 	}
 	section := func(dir string) section {
@@ -75,27 +55,24 @@ func (d *drill) downgradeIceBox(dirs []string) {
 	}
 
 	d.addIceClients("BeforeBackup")
-	d.run(v6 + " backup floe.backup --ice-config " + config)
+	d.run(older + " backup floe.backup --ice-config " + config)
 	upgrade()
 	d.runLines(stopAll)
 	for _, dir := range dirs {
-		d.run(filepath.Dir(v6) + "/" + section(dir).quote("floe restore floe.backup --data db/floe --with-access --yes"))
+		d.run("old/" + section(dir).quote("floe restore floe.backup --data db/floe --with-access --yes"))
 	}
-	restart(v6)
+	restart(older)
 	d.check("downgrade by a restore", outage)
 
-	for round, older := range []string{v6, v5} {
-		upgrade()
-		d.addIceClients(fmt.Sprint("AfterUpgrade", round))
-		d.runLines(stopAll)
-		d.run(section(dirs[0]).quote("floe export --icestorm data.mdb --data db/floe --ice-config /etc/icestorm.config"))
-		for _, dir := range dirs {
-			d.run(section(dir).quote("mv db/floe db/floe.newer"))
-			d.run(section(dir).quote("cp data.mdb db/"))
-		}
-		restart(older)
-		d.check("downgrade by an export to "+older, outage)
-		d.run("rm -r data.mdb db*/*.newer")
+	upgrade()
+	d.addIceClients("AfterUpgrade")
+	d.runLines(stopAll)
+	d.run(section(dirs[0]).quote("floe export --icestorm data.mdb --data db/floe --ice-config /etc/icestorm.config"))
+	for _, dir := range dirs {
+		d.run(section(dir).quote("mv db/floe db/floe.newer"))
+		d.run(section(dir).quote("cp data.mdb db/"))
 	}
+	restart(older)
+	d.check("downgrade by an export", outage)
 	upgrade()
 }

@@ -219,7 +219,6 @@ func (d *drill) restartReplicas(program string, ids ...int) {
 	for _, id := range ids {
 		line := d.iceAdmin(replicaHosts[id], "topics")
 		d.report(d.await(func() findings {
-			d.restartAfterImportRace()
 			if output, err := d.try(line); err != nil {
 				return findings{line: output}
 			}

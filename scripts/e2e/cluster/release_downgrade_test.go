@@ -4,23 +4,17 @@ import (
 	"slices"
 	"testing"
 
+	"floe/fsm"
 	"floe/scripts/floetest"
 )
 
-// A cluster returns to the newest release after its last node was upgraded, because its cluster version has not risen. Changes
-// and events arrive throughout, and each node keeps a durable and an ordinary backlog that both programs have written to.
-func TestDowngradeAfterTheLastNodeKeepsChangesAndBacklogs(t *testing.T) {
+// While one voter stays on the last release, the others can return to it. Changes and events arrive throughout, and these
+// nodes keep a durable and an ordinary backlog that both programs have written to. The last node's upgrade ends that.
+func TestDowngradeBeforeTheLastNodeKeepsChangesAndBacklogs(t *testing.T) {
 	t.Parallel()
-	all := releases(t)
-	old := floetest.BuildRelease(t, all[len(all)-1].commit)
-	c := floetest.NewCluster(t, 3, "--snapshot-threshold", "8", "--snapshot-interval", "1s")
-	for _, n := range c.Nodes {
-		n.Program = old
-		n.Start("--join", c.Peers(), "--bootstrap-expect", "3")
-	}
-	c.WaitVoters(3)
+	old := buildLastRelease(t)
+	c := startClusterOf(t, old, "--snapshot-threshold", "8", "--snapshot-interval", "1s")
 	first := c.Nodes[0]
-	released := first.MustStatus().ClusterVersion
 	presentHost, absentHost := first.IP, c.Nodes[1].IP
 	present := serveSubscribersAt(t, presentHost, nil)
 	first.Must("create", "A", "B")
@@ -41,26 +35,25 @@ func TestDowngradeAfterTheLastNodeKeepsChangesAndBacklogs(t *testing.T) {
 		}
 	}
 	load := startCreateLoad(t, c.Nodes, "load")
-	for _, program := range []string{floetest.Binary(), old} {
-		for _, n := range c.Nodes {
+	swap := func(program string, nodes ...*floetest.Node) {
+		for _, n := range nodes {
 			publishExcept(nil)
 			n.Stop()
 			publishExcept(n)
 			n.Program = program
 			n.Start("--join", c.PeersWithout(n))
-			n.WaitReady()
 			c.WaitVoters(3)
 			load.wait(t, 10)
 		}
-		if got := first.MustStatus().ClusterVersion; got != released {
-			t.Fatalf("the cluster version rose from %d to %d, so the changelog must not promise a way back", released, got)
-		}
-	}
-	made := load.stop()
-	for _, n := range c.Nodes {
-		checkHasTopics(t, n, made.acked)
 	}
 
+	swap(thisBuild, c.Nodes[:2]...)
+	makeLeader(c, first)
+	awaitVersion(lastReleaseVersion, c.Nodes...)
+	swap(old, c.Nodes[:2]...)
+	awaitVersion(lastReleaseVersion, c.Nodes...)
+
+	// The old release itself delivers what the newer one has saved.
 	returned := serveSubscribersAt(t, absentHost, nil)
 	for name, received := range map[string]func(string) []int{"present": present, "durable": returned, "ordinary": returned} {
 		for number := range published {
@@ -69,5 +62,14 @@ func TestDowngradeAfterTheLastNodeKeepsChangesAndBacklogs(t *testing.T) {
 	}
 	if got := returned("ordinary"); len(got) != published {
 		t.Errorf("ordinary events were repeated: %v", slices.Sorted(slices.Values(got)))
+	}
+
+	for _, n := range c.Nodes {
+		restartOn(c, n, thisBuild)
+	}
+	awaitVersion(fsm.ProgramVersion, c.Nodes...)
+	made := load.stop()
+	for _, n := range c.Nodes {
+		checkHasTopics(t, n, made.acked)
 	}
 }

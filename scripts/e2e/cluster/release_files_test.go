@@ -49,7 +49,11 @@ func TestReleaseExportApplies(t *testing.T) {
 		n.Must("apply", export)
 		again := t.TempDir()
 		n.Must("export", again)
-		if got, want := exportedLines(t, again), exportedLines(t, export); !reflect.DeepEqual(got, want) {
+		got, want := exportedLines(t, again), exportedLines(t, export)
+		if _, ok := want["groups.txt"]; !ok { // below cluster version 10, an export had no such file
+			want["groups.txt"] = "group none\n"
+		}
+		if !reflect.DeepEqual(got, want) {
 			t.Errorf("exported\n%s\nwant\n%s", got, want)
 		}
 	})

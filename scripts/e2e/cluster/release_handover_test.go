@@ -89,8 +89,7 @@ func TestReleaseHandoverIsFinished(t *testing.T) {
 // and a link, and delivers the link's events to a cluster of the other program.
 func TestNewestReleaseExchangesBacklogsAndEvents(t *testing.T) {
 	t.Parallel()
-	all := releases(t)
-	old, current := floetest.BuildRelease(t, all[len(all)-1].commit), floetest.Binary()
+	old, current := buildLastRelease(t), floetest.Binary()
 	for name, programs := range map[string]struct{ taker, others string }{
 		"release takes": {old, current}, "release gives": {current, old},
 	} {

@@ -37,11 +37,14 @@ func unpackCluster(t *testing.T, archive string) (*floetest.Cluster, string) {
 // wantSavedState checks that the nodes have the state of the fixture in dir, at the current cluster version.
 func wantSavedState(t *testing.T, dir string, nodes ...*floetest.Node) {
 	t.Helper()
+	awaitVersion(fsm.ProgramVersion, nodes...)
+	wantContent(t, dir, nodes...)
+}
+
+// wantContent checks that the nodes have the state of the fixture in dir.
+func wantContent(t *testing.T, dir string, nodes ...*floetest.Node) {
+	t.Helper()
 	for _, n := range nodes {
-		waitUntil(t, "current cluster version", func() bool {
-			s, err := n.Status()
-			return err == nil && s.ClusterVersion == fsm.ProgramVersion
-		})
 		if got, want := stateText(t, n), harness.ReadFile(t, filepath.Join(dir, "content.txt")); got != want {
 			t.Errorf("node %s: state is\n%s\nwant\n%s", n.ID, got, want)
 		}
@@ -104,8 +107,8 @@ func TestReleaseRestoredDirectoriesStart(t *testing.T) {
 			if _, got, _ := strings.Cut(stateText(t, n), "\n"); got != want {
 				t.Errorf("node %s: restored\n%s\nwant\n%s", n.ID, got, want)
 			}
-			n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
 		}
+		awaitVersion(fsm.ProgramVersion, c.Nodes...)
 		checkGrantHolds(t, c.Nodes[2], original)
 	})
 }

@@ -47,6 +47,60 @@ func releases(t *testing.T) []release {
 	return all
 }
 
+// lastReleaseVersion is the newest cluster version that the last release supports.
+const lastReleaseVersion = fsm.Version11
+
+// buildLastRelease returns the binary of the newest release.
+func buildLastRelease(t *testing.T) string {
+	t.Helper()
+	all := releases(t)
+	return floetest.BuildRelease(t, all[len(all)-1].commit)
+}
+
+// buildRelease returns the binary of the release with the given name.
+func buildRelease(t *testing.T, name string) string {
+	t.Helper()
+	all := releases(t)
+	return floetest.BuildRelease(t, all[slices.IndexFunc(all, func(r release) bool { return r.name == name })].commit)
+}
+
+// thisBuild is the Program of a node that runs the binary under test.
+const thisBuild = ""
+
+// startClusterOf bootstraps a cluster of three voters that run program.
+func startClusterOf(t *testing.T, program string, flags ...string) *floetest.Cluster {
+	t.Helper()
+	c := floetest.NewCluster(t, 3, flags...)
+	for _, n := range c.Nodes {
+		n.Program = program
+		n.Start("--join", c.Peers(), "--bootstrap-expect", "3")
+	}
+	c.WaitVoters(3)
+	return c
+}
+
+// restartOn restarts one of three voters on program, and waits until all are ready.
+func restartOn(c *floetest.Cluster, n *floetest.Node, program string) {
+	n.Stop()
+	n.Program = program
+	n.Start("--join", c.PeersWithout(n))
+	c.WaitVoters(3)
+}
+
+// makeLeader transfers the leadership to n, unless n leads.
+func makeLeader(c *floetest.Cluster, n *floetest.Node) {
+	if c.WaitLeader() != n {
+		n.Must("transfer", n.ID)
+	}
+}
+
+// awaitVersion waits until the nodes are at exactly this cluster version.
+func awaitVersion(version uint32, nodes ...*floetest.Node) {
+	for _, n := range nodes {
+		n.WaitStatus(fmt.Sprint("at cluster version ", version), func(s api.Status) bool { return s.ClusterVersion == version })
+	}
+}
+
 // file returns the path of the release's fixture with the given suffix.
 func (r release) file(suffix string) string { return filepath.Join(releaseDir, r.name+"."+suffix) }
 
@@ -157,8 +211,8 @@ func TestReleaseDataLoads(t *testing.T) {
 			if got := stateText(t, n); got != string(want) {
 				t.Errorf("%s, node %s: state is\n%s\nwant\n%s", r.name, n.ID, got, want)
 			}
-			n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
 		}
+		awaitVersion(fsm.ProgramVersion, c.Nodes...)
 		checkGrantHolds(t, c.Nodes[2], dir)
 		c.Nodes[1].Must("create", "made-today")
 		c.WaitSame()
@@ -273,12 +327,7 @@ func (r release) write(t *testing.T) {
 	t.Helper()
 	program := floetest.BuildRelease(t, r.commit)
 	far := startFar(t, program)
-	c := floetest.NewCluster(t, 3, "--snapshot-threshold", "8", "--snapshot-interval", "200ms")
-	for _, n := range c.Nodes {
-		n.Program = program
-		n.Start("--join", c.Peers(), "--bootstrap-expect", "3")
-	}
-	c.WaitVoters(3)
+	c := startClusterOf(t, program, "--snapshot-threshold", "8", "--snapshot-interval", "200ms")
 	n := c.Nodes[0]
 	files := map[string]string{"root.token": n.Must("token", "add", "root", "--role", "cluster")}
 	for _, n := range c.Nodes {
@@ -430,55 +479,34 @@ func unpack(t *testing.T, archive, dir string) {
 	}
 }
 
-// A cluster of each release is upgraded node by node under a continuous load of changes. Two nodes are upgraded and
-// rolled back while the cluster version is unchanged, and then all are upgraded.
+// A cluster of the last release is upgraded node by node under a continuous load of changes. Two nodes are upgraded, one
+// of them leads, and both are rolled back. Then all are upgraded.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases(t) {
-		t.Run(r.name, func(t *testing.T) {
-			t.Parallel()
-			rollingUpgrade(t, floetest.BuildRelease(t, r.commit))
-		})
-	}
-}
-
-func rollingUpgrade(t *testing.T, old string) {
-	c := floetest.NewCluster(t, 3)
-	for _, n := range c.Nodes {
-		n.Program = old
-		n.Start("--join", c.Peers(), "--bootstrap-expect", "3")
-	}
-	c.WaitVoters(3)
-	was := c.Nodes[0].MustStatus().ClusterVersion
+	old := buildLastRelease(t)
+	c := startClusterOf(t, old)
 	c.Nodes[0].Must("create", "first")
 	load := startCreateLoad(t, c.Nodes, "load")
 	swap := func(n *floetest.Node, program string) {
 		t.Helper()
 		load.wait(t, 5)
-		n.Stop()
-		n.Program = program
-		n.Start("--join", c.PeersWithout(n))
-		c.WaitVoters(3)
+		restartOn(c, n, program)
 		load.wait(t, 10)
 	}
-	const current = ""
-	swap(c.Nodes[0], current)
-	swap(c.Nodes[1], current)
-	if c.WaitLeader() != c.Nodes[0] {
-		c.Nodes[1].Must("transfer", "n1") // an upgraded node leads the old one
-	}
-	if got := c.Nodes[1].MustStatus().ClusterVersion; got != was {
-		t.Errorf("the cluster version rose to %d with a node that does not know it", got)
-	}
+
+	swap(c.Nodes[0], thisBuild)
+	swap(c.Nodes[1], thisBuild)
+	makeLeader(c, c.Nodes[0])
 	load.wait(t, 10)
+	awaitVersion(lastReleaseVersion, c.Nodes...)
+
 	swap(c.Nodes[1], old)
 	swap(c.Nodes[0], old)
 	for _, n := range c.Nodes {
-		swap(n, current)
+		swap(n, thisBuild)
 	}
-	for _, n := range c.Nodes {
-		n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
-	}
+	awaitVersion(fsm.ProgramVersion, c.Nodes...)
+
 	made := load.stop()
 	for _, n := range c.Nodes {
 		checkHasTopics(t, n, append([]string{"first"}, made.acked...))

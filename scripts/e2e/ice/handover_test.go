@@ -209,34 +209,20 @@ func TestRemovalsReportWhatTheyDiscardOnAllNodes(t *testing.T) {
 func TestBacklogThatNoMemberTakesIsDeliveredAfterAJoin(t *testing.T) {
 	needs.Soak(t, "long")
 	t.Parallel()
-	for reason, release := range map[string]string{
-		"node n1: draining":                "",
-		"not all nodes have been upgraded": "781cc47c2966db86b8bc1fb9492e6d6d82c664b6", // v0.4.0
-	} {
-		t.Run(reason, func(t *testing.T) {
-			const events = 3000
-			c := floetest.NewCluster(t, 2)
-			n1, n2 := c.Nodes[0], c.Nodes[1]
-			if release != "" {
-				n1.Program = floetest.BuildRelease(t, release)
-			}
-			n1.Start()
-			n1.WaitReady()
-			n2.Start("--join", n1.Peer())
-			c.WaitVoters(2)
-			n1.Must("create", "A")
-			sub := pausedSubscriber(t, c, "ordered", events)
-			publishKiB(t, n2, 0, events)
-			n1.Must("drain")
-			mustSay(t, n2, "leave", "left\n", "could not hand over 3000 queued events ("+reason, "delivered if it joins again")
-			n2.AwaitEnd()
-			n2.Start()
-			n2.WaitAnswering()
-			n2.Must("join", n1.Peer())
-			sub.Signal(syscall.SIGCONT)
-			checkComplete(t, sub, "A", events)
-		})
-	}
+	const events = 3000
+	c := floetest.StartCluster(t, 2)
+	n1, n2 := c.Nodes[0], c.Nodes[1]
+	n1.Must("create", "A")
+	sub := pausedSubscriber(t, c, "ordered", events)
+	publishKiB(t, n2, 0, events)
+	n1.Must("drain")
+	mustSay(t, n2, "leave", "left\n", "could not hand over 3000 queued events (node n1: draining", "delivered if it joins again")
+	n2.AwaitEnd()
+	n2.Start()
+	n2.WaitAnswering()
+	n2.Must("join", n1.Peer())
+	sub.Signal(syscall.SIGCONT)
+	checkComplete(t, sub, "A", events)
 }
 
 func TestKillDuringAHandoverDoublesNothing(t *testing.T) {

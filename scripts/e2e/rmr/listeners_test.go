@@ -69,9 +69,6 @@ func TestListenOnlyAppGetsRoutesFileChangesAfterFailover(t *testing.T) {
 	t.Parallel()
 	file := harness.TempFile(t, "newrt|start\nmse|100|-1|a:1\nnewrt|end\n")
 	c := floetest.StartCluster(t, 3, "--routes-file", file)
-	for _, n := range c.Nodes {
-		n.WaitStatus("at cluster version 4", func(s api.Status) bool { return s.ClusterVersion >= 4 })
-	}
 	ip := floetest.NewIP(t)
 	a := startPassiveApp(t, ip)
 	c.Nodes[0].Must("routes", "listeners", "add", ip)

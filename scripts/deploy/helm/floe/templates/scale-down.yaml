@@ -15,10 +15,8 @@ that removes itself exits, and would rejoin when it is restarted.
 {{- /*
 A rollback runs hooks that were rendered long before, and Argo CD renders without a cluster. This Job therefore reads the
 current number of replicas when it runs. A Job cannot be changed, so its name follows the values, for kubectl apply.
-Images before v0.7.0 lack its command.
 */}}
-{{- $oldImage := regexMatch `^v?0\.[0-6](\D|$)` (toString .Values.image.tag) }}
-{{- if not (or $oldImage .Values.omitScaleHook) }}
+{{- if not .Values.omitScaleHook }}
 {{- $names := list }}
 {{- range until $replicas }}
 {{- $names = append $names (printf "%s-%d.%s:7480" $name . (include "floe.domain" $)) }}
@@ -84,7 +82,6 @@ spec:
         - name: {{ $name }}-{{ . }}
           args: [remove, {{ $name }}-{{ . }}, "--addr={{ join "," $staying }}", --timeout=30s]
           {{- include "floe.removalContainer" $ | nindent 10 }}
-            # In the environment, because floe v0.5.0 ignores unknown variables but refuses unknown flags.
             - {name: FLOE_REQUIRE_HANDOVER, value: "true"}
       {{- end }}
 {{- end }}

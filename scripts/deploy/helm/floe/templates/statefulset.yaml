@@ -127,7 +127,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            # In the environment, because floe v0.3.0 ignores unknown variables but refuses unknown flags.
             - {name: FLOE_STOP_WAIT, value: {{ eq $stopWait 0 | ternary "off" (printf "%ds" $stopWait) | quote }}}
             - {name: FLOE_JOIN_TOKEN_DIR, value: /secrets/join-tokens}
             {{- if $secrets.tls }}
