@@ -96,12 +96,11 @@ func TestGrantHidesOtherTopics(t *testing.T) {
 	}
 
 	s.admin("access", "revoke", "127.0.0.0/24", "--allow-widening")
-	for _, stranger := range []principal{{}, {token: "wrong"}} {
-		text := s.metrics(stranger)
-		if strings.Contains(text, "secret") || strings.Contains(text, "lab.") || !strings.Contains(text, "floe_leader") {
-			t.Errorf("metrics without credentials:\n%s", text)
-		}
+	text := s.metrics(principal{})
+	if strings.Contains(text, "secret") || strings.Contains(text, "lab.") || !strings.Contains(text, "floe_leader") {
+		t.Errorf("metrics without credentials:\n%s", text)
 	}
+	wantPart(t, "the metrics for a wrong token", s.metrics(principal{token: "wrong"}), `"kind":"unauthorized"`)
 	wantPart(t, "the administrator's metrics", s.metrics(s.root), `topic="secret"`)
 	wantPart(t, "the administrator's metrics", s.metrics(s.root),
 		`floe_access_denied_total{permission="administer",protocol="http"} 5`)
