@@ -108,7 +108,4 @@ const (
 	// OldestPeer is the cluster version that every node beside this one must support. A leader therefore raises any lower
 	// version to it at once.
 	OldestPeer = Version11
-
-	// HistoryVersion is the first cluster version that records the change history.
-	HistoryVersion = Version3
 )

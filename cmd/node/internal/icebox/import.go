@@ -217,11 +217,7 @@ func (i *importer) collect(ctx context.Context, own databaseReport) (
 	}
 	reports, failed := databaseMethod.Gather(ctx, i.Cluster, i.Others(), peercall.None{})
 	if ids := slices.Sorted(maps.Keys(failed)); len(ids) > 0 {
-		why := failed[ids[0]].Error()
-		if peercall.Older(failed[ids[0]]) {
-			why = peercall.Reason(failed[ids[0]])
-		}
-		return nil, l, fmt.Sprintf("node %s may have a later database, and does not report it: %s", ids[0], why)
+		return nil, l, fmt.Sprintf("node %s may have a later database, and does not report it: %v", ids[0], failed[ids[0]])
 	}
 	// A report from after the import can name the importing replica's directory as a newer state.
 	if reason := i.whyNotCompare(ctx); reason != "" {

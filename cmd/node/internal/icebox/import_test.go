@@ -15,7 +15,7 @@ func TestInterruptedImportIsResumed(t *testing.T) {
 		from string
 		want bool
 	}{
-		{fsm.Init{ClusterID: "c", Version: fsm.Version4}, "", true},
+		{fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion}, "", true},
 		{fsm.CreateTopic{Name: "A"}, earlyImportPart + "db", true},
 		{fsm.CreateTopic{Name: "B"}, "http", true},
 		{fsm.CreateTopic{Name: "C"}, lastImportPart + "db", false},

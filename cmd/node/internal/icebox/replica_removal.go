@@ -11,12 +11,11 @@ import (
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 )
 
 // listMethod is the peer call that returns a replica's list.
 var listMethod = peercall.Method[peercall.None, replicaList]{
-	Name: "icestorm.replicas", Since: fsm.Version8, Timeout: time.Second,
+	Name: "icestorm.replicas", Timeout: time.Second,
 }
 
 // listPeriod is how often the leader compares the lists while its own drops a member.
@@ -95,7 +94,7 @@ func (r *replicaRemover) removeUnlisted(ctx context.Context) {
 	lists, failed := listMethod.Gather(ctx, r.Cluster, replicas, peercall.None{})
 	for _, m := range unlisted(view.Members, lists) {
 		now, _ := r.Cluster.View().Member(m.ID)
-		runsWithoutList := peercall.Older(failed[m.ID])
+		runsWithoutList := errors.Is(failed[m.ID], &cluster.Refused{Code: cluster.CodeUnknownMethod})
 		if runsWithoutList || !now.Equal(m) {
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 // not an operator's floe remove.
 
 const (
-	// relistedMethod is the peer call by which a former member asks. Older releases refuse it.
+	// relistedMethod is the peer call by which a former member asks.
 	relistedMethod = "icestorm.relisted"
 	// returnTimeout limits one question, and the join after it.
 	returnTimeout = 5 * time.Second

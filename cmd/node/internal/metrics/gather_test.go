@@ -144,7 +144,7 @@ func manyTopics(t *testing.T, n int) (f Snapshot, lost []string) {
 			t.Fatal(err)
 		}
 	}
-	apply(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: 1})
+	apply(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	name := func(i int) string { return fmt.Sprintf("topic \"%05d\\\n", i) }
 	for i := range n {
 		apply(fsm.CreateTopic{Name: name(i)})

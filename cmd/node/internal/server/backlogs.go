@@ -7,7 +7,6 @@ import (
 
 	"floe/cmd/node/internal/server/discard"
 	"floe/cmd/node/internal/server/handover"
-	"floe/cmd/node/internal/server/peercall"
 	"floe/cmd/node/internal/server/roomsurvey"
 	"floe/topics"
 	"floe/transport/http/api"
@@ -19,14 +18,8 @@ func (n *Node) makeHandover() error {
 		Cluster: n.cluster, Store: n.hub, Standing: &n.standing, MayRejoin: n.cluster.MayRejoin, Room: n.backlogRoom,
 		NoSpool: n.options.SpoolBytes == 0, NoState: n.cluster.Identity().ClusterID == "", Log: n.log.Named("delivery"),
 		OrderFile: filepath.Join(n.options.DataDir, "handover.json"), IsReplica: IsReplica,
-		QueuedOnOlder: func(ctx context.Context, node string) int {
-			return discard.Sum(n.listedQueues(ctx, []string{node})[node], func(api.Backlog) bool { return true })
-		},
 	})
-	n.counter = &discard.Counter{
-		Peers: n.cluster, Others: n.others, Local: n.hub.Queued, Listed: n.listedQueues,
-		HadBacklog: n.handover.HadBacklog,
-	}
+	n.counter = &discard.Counter{Peers: n.cluster, Others: n.others, Local: n.hub.Queued, HadBacklog: n.handover.HadBacklog}
 	n.counter.Serve()
 	n.room = roomsurvey.New(n.cluster, reportMethod)
 	return nil
@@ -43,16 +36,6 @@ func (n *Node) backlogRoom(ctx context.Context) (int64, error) {
 		return (s.MemoryLimit*3/4 - s.Memory) / 4, nil // a small event takes several times its size in memory
 	}
 	return (s.SpoolLimit*7/8 - s.Spool) / 2, nil // the margins are for its own publishers and for record headers
-}
-
-// listedQueues returns the backlogs that other nodes list in their status.
-func (n *Node) listedQueues(ctx context.Context, nodes []string) map[string]*api.Queues {
-	reports, _ := reportMethod.Gather(ctx, n.cluster, nodes, peercall.None{})
-	queues := map[string]*api.Queues{}
-	for node, r := range reports {
-		queues[node] = r.Queues
-	}
-	return queues
 }
 
 // backlogsAPI implements http.Backlogs.

@@ -15,7 +15,6 @@ import (
 
 	"floe/cluster/datadir"
 	"floe/cluster/logstore"
-	"floe/fsm"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
@@ -140,8 +139,7 @@ func (n *Node) stopSending(ctx context.Context) int {
 	left := time.Until(deadline)
 	farewell := min(left/5, client.FarewellTime)
 	sending := left - 2*farewell
-	keeps := n.cluster.Identity().State == logstore.Member || n.cluster.View().Version >= fsm.Version6 // the rest is delivered later, here or elsewhere
-	if n.options.SpoolBytes > 0 && keeps {
+	if n.options.SpoolBytes > 0 { // the rest is delivered later, here or elsewhere
 		sending = left * 2 / 5
 		n.sender.ExpectClose(time.Now().Add(sending + farewell))
 	}

@@ -133,7 +133,7 @@ func askVoters(peers peercall.Peers) delivery.Confirm {
 // eventStream names the peer streams that carry events for native (connection-scoped) subscribers.
 const eventStream = "native.events"
 
-// hello is the first message of an event stream. Older releases omit To.
+// hello is the first message of an event stream.
 type hello struct {
 	Node    string `json:"node"`
 	Cluster string `json:"cluster"`
@@ -157,7 +157,7 @@ func (n *Node) serveStream(ctx context.Context, s *wire.Stream) {
 		err = fmt.Errorf("unknown stream %q", s.Name())
 	case verifyNodeID(s, h.Node) != nil:
 		err = verifyNodeID(s, h.Node)
-	case h.To != "" && h.To != n.cluster.ID(): // this node has taken over the intended node's address
+	case h.To != n.cluster.ID(): // this node has taken over the intended node's address
 		err = fmt.Errorf("this is node %s, not %s", n.cluster.ID(), h.To)
 	case h.Cluster != n.cluster.Identity().ClusterID:
 		err = fmt.Errorf("this is cluster %s, not %s", n.cluster.Identity().ClusterID, h.Cluster)

@@ -205,10 +205,8 @@ func clusterName(v *fsm.View, id string) string {
 // object on each gateway node.
 func (n *Node) linkProxy(t *topics.Topic) []byte {
 	v := n.cluster.View()
-	p := proto.NewProxy(proto.Identity{Name: t.Name + ".link", Category: v.Graph.Instance()})
-	if v.Version >= fsm.Version7 { // on an open connection, a name would lead to a later topic too
-		p.Identity = proto.Identity{Name: strconv.FormatUint(uint64(t.ID), 10), Category: v.ClusterID}
-	}
+	// On an open connection, the topic's name would lead to a later topic too.
+	p := proto.NewProxy(proto.Identity{Name: strconv.FormatUint(uint64(t.ID), 10), Category: v.ClusterID})
 	for _, m := range federation.Gateways(v, func(m fsm.Member) bool { return len(ice.EventEndpoints(m)) > 0 }) {
 		p.Endpoints = append(p.Endpoints, linkEndpoints(m)...)
 	}

@@ -17,7 +17,7 @@ func TestOnlyALinkWhoseBacklogKeepsGrowingGetsAWarning(t *testing.T) {
 	target := topics.Remote{Identity: federation.Identity("west", "b"), Cluster: "W", Topic: 1}
 	c := fakecluster.New(fsm.New(fsm.Config{}))
 	for _, op := range []fsm.Op{
-		fsm.Init{ClusterID: "E", Instance: "IceStorm", Version: fsm.Version7},
+		fsm.Init{ClusterID: "E", Instance: "IceStorm", Version: fsm.ProgramVersion},
 		fsm.SetCluster{Cluster: fsm.Peer{Name: "west", ID: "W", Addresses: []string{"w:1"}}},
 		fsm.CreateTopic{Name: "a"},
 		fsm.Link{From: "a", Remote: &target},

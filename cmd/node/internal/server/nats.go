@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"floe/cmd/node/internal/metrics"
-	"floe/fsm"
 	"floe/transport/nats"
 )
 
@@ -67,9 +66,6 @@ func (o *options) encryptedNATS(listener string) bool {
 // reach them. It also makes those nodes give up their streams from this node's previous process.
 func (n *Node) awaitSubscriptions(ctx context.Context) {
 	v := n.cluster.View()
-	if v.Version < fsm.Version4 {
-		return
-	}
 	var nodes []string
 	for _, m := range v.Members {
 		if m.ID != n.cluster.ID() {

@@ -12,7 +12,6 @@ import (
 	"floe/cluster"
 	"floe/cmd/node/internal/metrics"
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 	"floe/transport/delivery"
 	"floe/transport/http"
 	"floe/transport/http/api"
@@ -32,13 +31,7 @@ var (
 // serveReports registers the handlers for the other nodes' status requests.
 func (n *Node) serveReports() {
 	n.directory.Serve()
-	reportMethod.Serve(n.cluster, func(context.Context, peercall.None) api.NodeReport {
-		r := n.report()
-		if n.cluster.View().Version < fsm.Version4 { // older releases do not list backlogs
-			r.Queues = nil
-		}
-		return r
-	})
+	reportMethod.Serve(n.cluster, func(context.Context, peercall.None) api.NodeReport { return n.report() })
 	trafficMethod.Serve(n.cluster, func(context.Context, peercall.None) http.NodeTraffic { return n.nodeTraffic() })
 }
 
@@ -155,7 +148,7 @@ func (f nodesAPI) addReports(out *api.Status, problems []api.StatusFinding, memb
 		}
 		problems = addProblemsOf(problems, r)
 		if err := failed[m.ID]; !former && !responded && err != nil && m.Role != "unreachable" && m.Applied > 0 {
-			problem := fmt.Sprintf("node %s does not report its status: %s", m.ID, reportFailure(err))
+			problem := fmt.Sprintf("node %s does not report its status: %s", m.ID, err.Error())
 			problems = append(problems, nodeProblems(problem)...)
 		}
 	}
@@ -176,12 +169,4 @@ func withoutLostStreams(problems []api.StatusFinding, members []cluster.MemberIn
 		}
 	}
 	return problems
-}
-
-// reportFailure explains why a reachable node sent no report.
-func reportFailure(err error) string {
-	if peercall.Older(err) {
-		return peercall.Reason(err)
-	}
-	return err.Error()
 }

@@ -15,26 +15,14 @@ func findingValues(found finding.List) (all []api.StatusFinding) {
 	return all
 }
 
-// uncodedProblems returns a problem without a code for each text.
-func uncodedProblems(texts ...string) []api.StatusFinding {
-	return findingValues(finding.Of("", texts...))
-}
-
 // nodeProblems returns a problem with the code [finding.Node] for each text.
 func nodeProblems(texts ...string) []api.StatusFinding {
 	return findingValues(finding.Of(finding.Node, texts...))
 }
 
-// reportedFindings returns a node's problems and warnings. A node of an older release reports only their texts.
+// reportedFindings returns a node's problems and warnings.
 func reportedFindings(r api.NodeReport) (problems, warnings []api.StatusFinding) {
-	all := r.Findings
-	if len(all) == 0 {
-		all = uncodedProblems(r.Problems...)
-		for _, text := range r.Warnings {
-			all = append(all, api.StatusFinding{Warning: true, Text: text})
-		}
-	}
-	for _, f := range all {
+	for _, f := range r.Findings {
 		if f.Warning {
 			warnings = append(warnings, f)
 		} else {

@@ -22,19 +22,6 @@ func TestFindingsKeepTheirCodeAndTopic(t *testing.T) {
 	}
 }
 
-func TestFindingsOfAnOlderNodeHaveNoCode(t *testing.T) {
-	var r api.NodeReport
-	r.Problems = []string{"disk is full"}
-	r.Warnings = []string{"events wait"}
-	problems, warnings := reportedFindings(r)
-	if want := []api.StatusFinding{{Text: "disk is full"}}; !slices.Equal(problems, want) {
-		t.Errorf("problems: got %+v, want %+v", problems, want)
-	}
-	if want := []api.StatusFinding{{Warning: true, Text: "events wait"}}; !slices.Equal(warnings, want) {
-		t.Errorf("warnings: got %+v, want %+v", warnings, want)
-	}
-}
-
 func TestProblemsOfAnotherNodeNameItOnce(t *testing.T) {
 	shared := api.StatusFinding{Code: "routes", Text: "no route table"}
 	var r api.NodeReport

@@ -7,7 +7,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// Nodes report their problems as text, also those of older releases. These phrases precede lists of RMR applications.
+// Nodes report their problems as text. These phrases precede lists of RMR applications.
 const (
 	receiversPhrase = "RMR receivers are unreachable from the leader:"
 	appsPhrase      = "(see floe routes apps): "

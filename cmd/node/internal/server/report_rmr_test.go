@@ -22,7 +22,7 @@ func TestAppThatTheLeaderReportsIsNotRepeated(t *testing.T) {
 		{[]string{leader, manager + "a:1, b:1, b:10"}, []string{leader, manager + "a:1, b:1"}},
 		{[]string{leader, manager + "b:10, xa:1 and 2 more"}, []string{leader, manager + "xa:1 and 2 more"}},
 	} {
-		if got := findingTexts(withoutRepeatedApps(uncodedProblems(c.problems...))); !slices.Equal(got, c.want) {
+		if got := findingTexts(withoutRepeatedApps(nodeProblems(c.problems...))); !slices.Equal(got, c.want) {
 			t.Errorf("%q became %q, want %q", c.problems, got, c.want)
 		}
 	}
@@ -60,7 +60,7 @@ func TestProberAndManagerReportAStoppedAppOnce(t *testing.T) {
 		}
 		return nil
 	})
-	if got := findingTexts(withoutRepeatedApps(uncodedProblems(slices.Concat(ofManager, ofProber)...))); !slices.Equal(got, ofProber) {
+	if got := findingTexts(withoutRepeatedApps(nodeProblems(slices.Concat(ofManager, ofProber)...))); !slices.Equal(got, ofProber) {
 		t.Errorf("got %q, want only %q", got, ofProber)
 	}
 }

@@ -13,7 +13,7 @@ func TestLostStreamsOfAnUnreachableNodeAreNotListed(t *testing.T) {
 	members := []cluster.MemberInfo{{ID: "n1", Role: "unreachable"}, {ID: "n10", Role: "follower"}, {ID: "n3", Role: "unreachable"}}
 	want := []string{"node n1 is unreachable", native.LostStream("n10"), native.LostStream("n3")}
 	all := append([]string{native.LostStream("n1"), "node n2: " + native.LostStream("n1")}, want...)
-	if got := findingTexts(withoutLostStreams(uncodedProblems(all...), members, map[string]api.NodeReport{"n3": {}})); !slices.Equal(got, want) {
+	if got := findingTexts(withoutLostStreams(nodeProblems(all...), members, map[string]api.NodeReport{"n3": {}})); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -24,15 +24,15 @@ func TestFindingsOfOtherNodesKeepTheirCodesAndNameTheNodeOnce(t *testing.T) {
 	shared := api.StatusFinding{Code: "routes", Text: "no routes"}
 	nodes := []api.NodeReport{
 		{ID: "n2", Answers: true, Findings: []api.StatusFinding{{Code: "spool", Text: "full"}, waiting, failed, shared}},
-		{ID: "older", Answers: true, Problems: []string{"full"}, Warnings: []string{"waiting", "open"}},
+		{ID: "n3", Answers: true, Findings: []api.StatusFinding{{Code: "spool", Text: "full"}, waiting, {Warning: true, Text: "open"}}},
 	}
 	got := []api.StatusFinding{shared}
 	for _, r := range nodes {
 		got = addProblemsOf(got, r)
 	}
 	got = append(got, mergeWarnings(nodes)...)
-	want := []api.StatusFinding{shared, {Code: "spool", Text: "node n2: full"}, failed, {Text: "node older: full"},
-		{Warning: true, Text: "node older: open"}, waiting}
+	want := []api.StatusFinding{shared, {Code: "spool", Text: "node n2: full"}, failed, {Code: "spool", Text: "node n3: full"},
+		{Warning: true, Text: "node n3: open"}, waiting}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

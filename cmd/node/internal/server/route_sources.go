@@ -31,6 +31,5 @@ func (n *Node) runSources(ctx context.Context) error {
 	wg.Go(func() { n.files.routes.Run(ctx) })
 	// Apply the configuration first. Routes derived without it would lack the platform's routes.
 	n.files.platform.Apply(ctx)
-	wg.Go(func() { n.files.platform.Record(ctx) })
 	return n.sources.Run(ctx)
 }

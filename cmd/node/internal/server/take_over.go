@@ -8,7 +8,6 @@ import (
 
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 	"floe/topics"
 	"floe/transport/delivery"
 )
@@ -21,12 +20,12 @@ type livenessRequest struct {
 	Topic             topics.ID
 	Serial, TakenOver uint64
 	Within            time.Duration
-	// Proxy asks about a process instead of a subscription. It needs fsm.Version8.
+	// Proxy asks about a process instead of a subscription.
 	Proxy []byte `json:",omitempty"`
 }
 
 var livenessMethod = peercall.Method[livenessRequest, delivery.Liveness]{
-	Name: "delivery.liveness", Since: fsm.Version7, Timeout: time.Second, DownTimeout: 50 * time.Millisecond,
+	Name: "delivery.liveness", Timeout: time.Second, DownTimeout: 50 * time.Millisecond,
 }
 
 // liveness describes a subscriber's deliveries, and the connection to its process, which may be working on another topic.
@@ -47,9 +46,6 @@ func (n *Node) liveness(_ context.Context, q livenessRequest) delivery.Liveness 
 // repliedElsewhere implements client.Config.RepliedElsewhere.
 func (n *Node) repliedElsewhere(ctx context.Context, proxy []byte, within time.Duration) (replied bool, others int) {
 	v := n.cluster.View()
-	if v.Version < fsm.Version8 {
-		return false, 0
-	}
 	var ids []string
 	for _, m := range v.Members {
 		if m.ID != n.cluster.ID() {

@@ -109,11 +109,8 @@ func (o *options) anonymousIce(v *fsm.View, from remoteRanges, off string) (what
 		grantRemedy(v, principals)
 }
 
-// grantRemedy returns a clause with the commands that take all access from the principals, if the cluster has grants.
+// grantRemedy returns a clause with the commands that take all access from the principals.
 func grantRemedy(v *fsm.View, principals []string) string {
-	if v.Version < fsm.Version5 {
-		return ""
-	}
 	principals = slices.Compact(slices.Sorted(slices.Values(principals)))
 	how := ", or run floe access grant "
 	if slices.ContainsFunc(principals, func(who string) bool { return v.Grants.Of(who) != nil }) {
@@ -271,9 +268,7 @@ func mergeWarnings(nodes []api.NodeReport) (warnings []api.StatusFinding) {
 		_, reported := reportedFindings(r)
 		for _, w := range reported {
 			by[w.Text] = append(by[w.Text], r.ID)
-			if byText[w.Text].Code == "" { // an older node sends no code
-				byText[w.Text] = w
-			}
+			byText[w.Text] = w
 		}
 	}
 	for _, text := range slices.Sorted(maps.Keys(by)) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/certs"
@@ -94,7 +95,7 @@ func TestListenerWarningsFollowGrants(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := optionsOf(t, tlsNode(), "ice", ":1", "rmr", ":1", "rmr-topics", ":1")
-		got := o.listenerWarnings(&fsm.View{Version: fsm.Version5, Grants: grants})
+		got := o.listenerWarnings(&fsm.View{Version: fsm.ProgramVersion, Grants: grants})
 		if !slices.EqualFunc(got, tt.want, strings.HasSuffix) {
 			t.Errorf("%s:\ngot  %q\nwant %q", name, got, tt.want)
 		}
@@ -119,9 +120,9 @@ func TestListenersAlsoClosesEndpointsOfIceProperties(t *testing.T) {
 func TestMergeWarningsNamesNodesThatDiffer(t *testing.T) {
 	nodes := []api.NodeReport{{ID: "down"}}
 	for _, id := range strings.Split("abcdefg", "") {
-		nodes = append(nodes, api.NodeReport{ID: id, Answers: true, Warnings: []string{"all", "most"}})
+		nodes = append(nodes, api.NodeReport{ID: id, Answers: true, Findings: findingValues(finding.Of(finding.Advice, "all", "most"))})
 	}
-	nodes[1].Warnings = []string{"all", "one"}
+	nodes[1].Findings = findingValues(finding.Of(finding.Advice, "all", "one"))
 	want := []string{"all", "nodes b, c, d, e, f and 1 more: most", "node a: one"}
 	if got := findingTexts(mergeWarnings(nodes)); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -20,7 +20,7 @@ import (
 func TestRequestWaitsForTheNodeAndIsDecidedOnce(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		dir, group := t.TempDir(), fakecluster.New(fsm.New(fsm.Config{}))
-		if _, err := group.Commit(fsm.Init{ClusterID: "C", Instance: "IceStorm", Version: fsm.Version7}); err != nil {
+		if _, err := group.Commit(fsm.Init{ClusterID: "C", Instance: "IceStorm", Version: fsm.ProgramVersion}); err != nil {
 			t.Fatal(err)
 		}
 		await := func() (bool, error) {

@@ -21,7 +21,6 @@ func TestCredentialsInUseGetAWarningInTheirLastQuarter(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		keepers := map[string]*Keeper{}
 		s := startSite(t, func(n *node, k *Keeper) { keepers[n.id] = k })
-		s.do(fsm.RaiseVersion{Version: fsm.Version8})
 		k := keepers["n2"]
 		connect := func(name string, life time.Duration) (release func()) {
 			h, err := k.Ice.Identify(testca.Presented(s.ca.Client(name, fsm.RoleRead, life)), netip.Addr{})

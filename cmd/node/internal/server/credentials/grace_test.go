@@ -22,7 +22,6 @@ const (
 // startDurableSite returns a site whose topic is durable. Its subscriber is cert:d, of which no node has seen a certificate.
 func startDurableSite(t *testing.T, changes ...func(*node, *Keeper)) *site {
 	s := startSite(t, changes...)
-	s.do(fsm.RaiseVersion{Version: fsm.Version7})
 	s.do(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "t", Durable: true, Keep: testKeep}})
 
 	sub := s.View().Graph.Topic("t").Subscriptions[0]

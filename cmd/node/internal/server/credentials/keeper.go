@@ -75,9 +75,9 @@ type opinion struct {
 type presented struct {
 	Clients []certs.Holder
 	Own     string
-	// Nodes has the present and former certificates of nodes. An older release sends none.
+	// Nodes has the present and former certificates of nodes.
 	Nodes []certs.Holder
-	// LastSeen has the latest of them for each node id. v0.7.0 and older send none, and ignore it.
+	// LastSeen has the latest of them for each node id.
 	LastSeen map[string]certs.Holder
 }
 

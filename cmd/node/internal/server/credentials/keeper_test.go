@@ -82,7 +82,7 @@ func (s *site) dial(context.Context, string, string) (net.Conn, error) {
 func startSite(t *testing.T, changes ...func(*node, *Keeper)) *site {
 	s := &site{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t, nodes: map[string]*node{},
 		ca: testca.New(t, "demo"), other: testca.New(t, "demo")}
-	s.do(fsm.Init{ClusterID: "c", Version: fsm.Version6})
+	s.do(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion})
 	s.do(fsm.CreateTopic{Name: "t"})
 	s.StoreConfiguration(s.View().Index+1, raft.Configuration{Servers: []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}})
 	var running sync.WaitGroup
@@ -156,7 +156,6 @@ func TestSubscriptionEndsWithItsCertificateUnlessRenewed(t *testing.T) {
 			s.after(62*time.Second, "receiving")
 		},
 		"is durable, and waits for a renewal": func(s *site) {
-			s.do(fsm.RaiseVersion{Version: fsm.Version7})
 			s.do(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "t", Durable: true, Keep: time.Minute}})
 			s.after(100*time.Second, "withheld")
 			if n := len(s.Proposals()); n > 0 {

@@ -215,8 +215,6 @@ func (d *Directory) Disconnect(ctx context.Context, id string, p *access.Permiss
 	}
 	reply, err := d.disconnect.Call(ctx, d.config.Cluster, node, disconnectRequest{newView(p, ""), k.ID})
 	switch {
-	case peercall.Older(err):
-		return api.Client{}, errorf(api.NotBuilt, "node %s cannot disconnect clients: %s", node, peercall.Reason(err))
 	case errors.Is(err, fsm.ErrOutdated), errors.Is(err, &cluster.Refused{Code: cluster.CodeNotMember}):
 		return api.Client{}, err
 	case err != nil:

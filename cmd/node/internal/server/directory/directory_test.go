@@ -121,11 +121,11 @@ func TestPagesListEachOf50000ClientsOnce(t *testing.T) {
 	}
 }
 
-func TestUnresponsiveAndOlderNodesAreNamed(t *testing.T) {
+func TestUnresponsiveNodesAreNamed(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		nodes := newNodes(1, 1, 1, 1)
-		nodes["n3"].hangs, nodes["n4"].handlers = true, nil
-		const want = "[{n3 it did not respond in time} {n4 it runs an older version}]"
+		nodes := newNodes(1, 1, 1)
+		nodes["n3"].hangs = true
+		const want = "[{n3 it did not respond in time}]"
 		page := nodes["n1"].mustList(t, http.ClientQuery{Limit: 10})
 		if len(page.Clients) != 2 || fmt.Sprint(page.Missing) != want {
 			t.Errorf("page = %+v, want 2 clients and %s", page, want)
@@ -133,10 +133,8 @@ func TestUnresponsiveAndOlderNodesAreNamed(t *testing.T) {
 		if got := fmt.Sprint(nodes["n1"].CountSubscribers(t.Context(), nil).Missing); got != want {
 			t.Errorf("missing from the counts = %s, want %s", got, want)
 		}
-		for id, kind := range map[string]api.Kind{"n3/nats-0": api.UnknownOutcome, "n4/nats-0": api.NotBuilt} {
-			if _, err := nodes["n1"].Disconnect(t.Context(), id, nil); err == nil || err.(*api.Error).Kind != kind {
-				t.Errorf("disconnecting %s: %v, want %s", id, err, kind)
-			}
+		if _, err := nodes["n1"].Disconnect(t.Context(), "n3/nats-0", nil); err == nil || err.(*api.Error).Kind != api.UnknownOutcome {
+			t.Errorf("disconnecting: %v, want an unknown outcome", err)
 		}
 	})
 }

@@ -3,17 +3,17 @@ package discard
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 	"floe/topics"
 	"floe/transport/http/api"
 )
 
 var countMethod = peercall.Method[selection, int]{
-	Name: "backlog.count", Since: fsm.Version6, Timeout: 500 * time.Millisecond, DownTimeout: 50 * time.Millisecond,
+	Name: "backlog.count", Timeout: 500 * time.Millisecond, DownTimeout: 50 * time.Millisecond,
 }
 
 // selection names one receiver of a topic, or all if Serial is 0.
@@ -31,8 +31,6 @@ type Counter struct {
 	Others func() []string
 	// Local counts the events on this node; see delivery.Hub.Queued.
 	Local func(topic topics.ID, serial uint64) int
-	// Listed returns the backlogs in the status of some nodes. Below cluster version 6 there is nothing else.
-	Listed func(ctx context.Context, nodes []string) map[string]*api.Queues
 	// HadBacklog reports whether a node had any queued events when it last responded.
 	HadBacklog func(node string) bool
 }
@@ -45,8 +43,7 @@ func (c *Counter) Serve() {
 // Queued implements a part of http.Backlogs.
 func (c *Counter) Queued(ctx context.Context, t *topics.Topic, serial uint64) *api.Discarded {
 	s := selection{t.ID, serial}
-	receivers := s.labels(t)
-	if len(receivers) == 0 {
+	if !s.hasQueue(t) {
 		return nil
 	}
 	d := &api.Discarded{Topic: t.Name}
@@ -54,63 +51,18 @@ func (c *Counter) Queued(ctx context.Context, t *topics.Topic, serial uint64) *a
 	for _, events := range counts {
 		d.Events += events
 	}
-	var older []string
-	for node, err := range failed {
-		if peercall.Older(err) {
-			older = append(older, node)
-		}
-	}
-	listed, suspected := c.Listed(ctx, older), false
+	d.Uncounted = slices.Sorted(maps.Keys(failed))
 	// A node may have stored events since it last responded.
 	durable := c.Peers.View().MayHaveDurableEvents(t.Name, time.Now().UnixNano())
-	for node := range failed {
-		q := listed[node]
-		if q == nil || q.More > 0 {
-			d.Uncounted = append(d.Uncounted, node)
-			suspected = suspected || durable || q != nil || c.HadBacklog(node)
-		}
-		d.Events += Sum(q, func(b api.Backlog) bool { return b.Topic == t.Name && receivers[b.Receiver] })
-	}
+	suspected := slices.ContainsFunc(d.Uncounted, func(node string) bool { return durable || c.HadBacklog(node) })
 	if d.Events == 0 && !suspected {
 		return nil
 	}
-	slices.Sort(d.Uncounted)
 	return d
 }
 
-// labels returns the names of the selected receivers. A link within the cluster has no queue, and is not one.
-func (s selection) labels(t *topics.Topic) map[string]bool {
-	labels := map[string]bool{}
-	for _, sub := range t.Subscriptions {
-		if s.includes(sub.Serial) {
-			labels[label(sub.Identity)] = true
-		}
-	}
-	for _, l := range t.Links {
-		if l.Remote != nil && s.includes(l.Serial) {
-			labels[label(l.Remote.Identity)] = true
-		}
-	}
-	return labels
-}
-
-// Sum counts the events of the matching Ice subscribers and links in a node's status. q may be nil.
-func Sum(q *api.Queues, match func(api.Backlog) bool) (events int) {
-	if q == nil {
-		return 0
-	}
-	for _, b := range q.Backlogs {
-		if stored := b.Kind == "subscriber" || b.Kind == "link"; stored && match(b) {
-			events += b.Events
-		}
-	}
-	return events
-}
-
-// label returns the name by which package delivery knows a receiver.
-func label(id topics.Identity) string {
-	if id.Category == "" {
-		return id.Name
-	}
-	return id.Category + "/" + id.Name
+// hasQueue reports whether any selected receiver can have a queue. A link within the cluster has none.
+func (s selection) hasQueue(t *topics.Topic) bool {
+	return slices.ContainsFunc(t.Subscriptions, func(sub topics.Subscription) bool { return s.includes(sub.Serial) }) ||
+		slices.ContainsFunc(t.Links, func(l topics.Link) bool { return l.Remote != nil && s.includes(l.Serial) })
 }

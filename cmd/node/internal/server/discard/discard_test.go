@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"reflect"
-	"strings"
 	"testing"
 
 	"floe/cluster"
@@ -15,14 +14,13 @@ import (
 
 // peers is a cluster in which all nodes have the same backlogs, and "down" does not respond.
 type peers struct {
-	version  uint32
 	policies []fsm.Policy
 	handler  cluster.Handler
 }
 
 func (*peers) ID() string                           { return "self" }
 func (*peers) Alive(string) bool                    { return true }
-func (p *peers) View() *fsm.View                    { return &fsm.View{Version: p.version, Policies: p.policies} }
+func (p *peers) View() *fsm.View                    { return &fsm.View{Policies: p.policies} }
 func (p *peers) Handle(_ string, h cluster.Handler) { p.handler = h }
 
 func (p *peers) Call(ctx context.Context, node, _ string, body []byte) ([]byte, error) {
@@ -37,36 +35,23 @@ func TestCounterSumsAllNodesAndNamesThoseThatItMissed(t *testing.T) {
 		Name: "A", Subscriptions: []topics.Subscription{{Serial: 1, Identity: topics.Identity{Name: "s"}}, {Serial: 2}},
 		Links: []topics.Link{{Serial: 3, Remote: &topics.Remote{Identity: topics.Identity{Name: "l"}}}, {Serial: 4}},
 	}
-	listed := []api.Backlog{
-		{Kind: "subscriber", Topic: "A", Receiver: "s", Events: 100}, {Kind: "link", Topic: "A", Receiver: "l", Events: 1000},
-		{Kind: "subscriber", Topic: "B", Receiver: "s", Events: 7}, {Kind: "stream", Topic: "A", Receiver: "s", Events: 7},
-	}
 	some := func(events int, uncounted ...string) *api.Discarded {
 		return &api.Discarded{Topic: "A", Events: events, Uncounted: uncounted}
 	}
 	for _, c := range []struct {
-		version uint32
-		other   string
-		serial  uint64
-		had     bool
-		want    *api.Discarded
+		other  string
+		serial uint64
+		had    bool
+		want   *api.Discarded
 	}{
-		{6, "up", 0, false, some(22)}, {6, "up", 1, false, some(2)}, {6, "up", 3, false, some(20)}, {6, "up", 2, true, nil},
-		{6, "down", 1, false, some(1, "down")}, {6, "down", 2, false, nil}, {6, "down", 2, true, some(0, "down")},
-		{6, "down", 4, true, nil},
-		{5, "up", 0, false, some(1111)}, {5, "up", 1, false, some(101)}, {5, "busy", 2, false, some(0, "busy")},
+		{"up", 0, false, some(22)}, {"up", 1, false, some(2)}, {"up", 3, false, some(20)}, {"up", 2, true, nil},
+		{"down", 1, false, some(1, "down")}, {"down", 2, false, nil}, {"down", 2, true, some(0, "down")},
+		{"down", 4, true, nil},
 	} {
 		counter := &Counter{
-			Peers: &peers{version: c.version}, Others: func() []string { return []string{c.other} },
+			Peers: &peers{}, Others: func() []string { return []string{c.other} },
 			HadBacklog: func(string) bool { return c.had },
 			Local:      func(_ topics.ID, serial uint64) int { return map[uint64]int{0: 11, 1: 1, 3: 10}[serial] },
-			Listed: func(_ context.Context, nodes []string) map[string]*api.Queues {
-				queues := map[string]*api.Queues{}
-				for _, node := range nodes {
-					queues[node] = &api.Queues{Backlogs: listed, More: strings.Count(node, "busy")}
-				}
-				return queues
-			},
 		}
 		counter.Serve()
 		if got := counter.Queued(t.Context(), topic, c.serial); !reflect.DeepEqual(got, c.want) {
@@ -79,11 +64,10 @@ func TestCounterNamesASilentNodeOfADurableTopicWithoutAKnownBacklog(t *testing.T
 	topic := &topics.Topic{Name: "A", Subscriptions: []topics.Subscription{{Serial: 1}}}
 	for other, want := range map[string]*api.Discarded{"up": nil, "down": {Topic: "A", Uncounted: []string{"down"}}} {
 		counter := &Counter{
-			Peers:      &peers{version: 6, policies: []fsm.Policy{{Pattern: "A", Durable: true}}},
+			Peers:      &peers{policies: []fsm.Policy{{Pattern: "A", Durable: true}}},
 			Others:     func() []string { return []string{other} },
 			HadBacklog: func(string) bool { return false },
 			Local:      func(topics.ID, uint64) int { return 0 },
-			Listed:     func(context.Context, []string) map[string]*api.Queues { return nil },
 		}
 		counter.Serve()
 		if got := counter.Queued(t.Context(), topic, 0); !reflect.DeepEqual(got, want) {

@@ -29,7 +29,7 @@ func (m member) ID() string { return m.id }
 func newState(t *testing.T) *fakecluster.Cluster {
 	s := fakecluster.New(fsm.New(fsm.Config{}))
 	s.StoreConfiguration(1, raft.Configuration{Servers: []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}})
-	if _, err := s.Commit(fsm.Init{ClusterID: "c", Version: fsm.Version4}); err != nil {
+	if _, err := s.Commit(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion}); err != nil {
 		t.Fatal(err)
 	}
 	return s

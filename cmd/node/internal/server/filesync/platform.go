@@ -25,23 +25,11 @@ type Platform struct {
 	Log      hclog.Logger
 
 	compared atomic.Bool
-	done     bool // the file was recorded or refused
 }
 
 // Apply returns once the file is applied, refused or found to be outdated, or ctx is done.
 func (p *Platform) Apply(ctx context.Context) {
-	poll(ctx, func(ctx context.Context) bool {
-		p.done = p.Path == "" || p.step(ctx)
-		return p.done || p.compared.Load()
-	})
-}
-
-// Record adds the file to the history if Apply could not, because the cluster was still being upgraded. It waits for
-// the upgrade.
-func (p *Platform) Record(ctx context.Context) {
-	poll(ctx, func(ctx context.Context) bool {
-		return p.done || p.Group.View().Version >= fsm.Version4 && p.step(ctx)
-	})
+	poll(ctx, func(ctx context.Context) bool { return p.Path == "" || p.step(ctx) })
 }
 
 func (p *Platform) step(ctx context.Context) (done bool) {
@@ -68,7 +56,7 @@ func (p *Platform) step(ctx context.Context) (done bool) {
 		}
 	}
 	inForce := apply || p.Config.Same(v.Routes.Facts.Config())
-	if v.Version >= fsm.Version4 && record(ctx, p.Group, history, now, inForce) != nil {
+	if record(ctx, p.Group, history, now, inForce) != nil {
 		return false
 	}
 	p.compared.Store(true)
@@ -77,7 +65,7 @@ func (p *Platform) step(ctx context.Context) (done bool) {
 	} else {
 		p.Log.Warn("--nbi-config differs from the configuration in force and is not applied", "file", p.Path)
 	}
-	return v.Version >= fsm.Version4
+	return true
 }
 
 // Problems reports a file that differs from the configuration in force, or lacks routes.

@@ -23,10 +23,7 @@ const (
 	smallFile = 1 << 20
 )
 
-var (
-	errOldCluster = errors.New("not loaded until all nodes are upgraded to cluster version 4")
-	errNotInForce = errors.New("differs from the routes in force: update the file, or apply it with floe routes load")
-)
+var errNotInForce = errors.New("differs from the routes in force: update the file, or apply it with floe routes load")
 
 // Routes loads a route file whenever it is edited. It polls, which also follows
 // the symbolic links that Kubernetes swaps.
@@ -163,9 +160,6 @@ func (r *Routes) load(ctx context.Context) error {
 	v, err := r.Group.Read(ctx)
 	if err != nil {
 		return err
-	}
-	if v.Version < fsm.Version4 {
-		return errOldCluster
 	}
 	history := v.File(routesFile)
 	now := fsm.FileCopy{Node: r.Group.ID(), Sum: r.file.sum, Modified: r.file.info.ModTime().UnixNano()}

@@ -11,7 +11,7 @@ import (
 
 func TestBestTakerWeighsOrderThenScarceRoomThenTimeAsVoter(t *testing.T) {
 	c := fakecluster.New(fsm.New(fsm.Config{}))
-	for _, op := range []fsm.Op{fsm.Init{ClusterID: "c"}, fsm.RaiseVersion{Version: fsm.Version6}} {
+	for _, op := range []fsm.Op{fsm.Init{ClusterID: "c"}, fsm.RaiseVersion{Version: fsm.ProgramVersion}} {
 		if _, err := c.Commit(op); err != nil {
 			t.Fatal(err)
 		}

@@ -6,12 +6,11 @@ import (
 	"slices"
 
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 )
 
 // custodyMethod returns the serials of the receivers for which a node still has events that the caller handed over.
 var custodyMethod = peercall.Method[peercall.None, []uint64]{
-	Name: "backlog.custody", Since: fsm.Version6, Timeout: callTime, DownTimeout: downTime,
+	Name: "backlog.custody", Timeout: callTime, DownTimeout: downTime,
 }
 
 // custody records whose events a taker has, because a giver may return without its data directory. By giver and serial,

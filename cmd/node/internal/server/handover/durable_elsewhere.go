@@ -6,12 +6,11 @@ import (
 	"time"
 
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 )
 
 // durableMethod calls a member's [Store.DurableSerials].
 var durableMethod = peercall.Method[[]uint64, []uint64]{
-	Name: "backlog.durable", Since: fsm.Version7, Timeout: time.Second, DownTimeout: 50 * time.Millisecond,
+	Name: "backlog.durable", Timeout: time.Second, DownTimeout: 50 * time.Millisecond,
 }
 
 // DurableElsewhere returns those of the serials whose receivers have a durable backlog on another member, and whether all

@@ -20,7 +20,7 @@ func (surveyed) ID() string        { return "n1" }
 func (surveyed) Alive(string) bool { return true }
 
 func (surveyed) View() *fsm.View {
-	return &fsm.View{Version: fsm.Version7, Members: []fsm.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}
+	return &fsm.View{Version: fsm.ProgramVersion, Members: []fsm.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}
 }
 
 func (s surveyed) Call(_ context.Context, node, _ string, _ []byte) ([]byte, error) {

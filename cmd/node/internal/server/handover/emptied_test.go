@@ -11,7 +11,6 @@ import (
 
 func TestMemberThatReturnsEmptyLeavesAWarningAboutItsEvents(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.view.Version = fsm.Version7
 		config := w.b.service.config
 		run := func(noState bool, queued, warnings int) {
 			t.Helper()

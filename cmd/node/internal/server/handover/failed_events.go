@@ -5,12 +5,11 @@ import (
 	"errors"
 
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 	"floe/transport/http/api"
 )
 
 // Events that were set aside are acknowledged and undelivered too, so their files follow the backlogs.
-var failedMethod = peercall.Method[failedPiece, peercall.None]{Name: "backlog.failed", Since: fsm.Version7, Timeout: commitTime}
+var failedMethod = peercall.Method[failedPiece, peercall.None]{Name: "backlog.failed", Timeout: commitTime}
 
 type failedPiece struct {
 	Name  string

@@ -2,8 +2,6 @@ package handover
 
 import (
 	"testing"
-
-	"floe/fsm"
 )
 
 func (n *node) FailedEvents() (events int) {
@@ -29,7 +27,6 @@ func (n *node) AdoptFailed(_ string, lines []byte) error {
 
 func TestFailedEventsCountAsDurableUntilAMemberHasThem(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.view.Version = fsm.Version7
 		w.g.events, w.g.failed = nil, 3
 		w.a.diskErr, w.b.diskErr = errBroken, errBroken
 		if h := w.give(t.Context()); h.Remaining != 3 || h.Durable != 3 || !h.Failed {

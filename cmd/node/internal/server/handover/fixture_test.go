@@ -69,7 +69,7 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{dir: t.TempDir(), view: fsm.View{Version: fsm.Version6, Servers: []fsm.Server{{ID: "a", Voter: true}, {ID: "b"}}}}
+	w := &world{dir: t.TempDir(), view: fsm.View{Version: fsm.ProgramVersion, Servers: []fsm.Server{{ID: "a", Voter: true}, {ID: "b"}}}}
 	w.a, w.b, w.g = &node{world: w, id: "a", room: 2 << 30}, &node{world: w, id: "b", room: 1 << 30}, &node{world: w, id: "g"}
 	w.a.member, w.b.member = true, true
 	for _, n := range []*node{w.a, w.b, w.g} {
@@ -122,12 +122,11 @@ func (n *node) restart() {
 	n.handlers, n.held, n.passed = map[string]cluster.Handler{}, false, 0
 	n.service = New(Config{
 		Cluster: n, Store: n, Log: hclog.New(&hclog.LoggerOptions{Output: &n.log, Mutex: &n.mu}),
-		OrderFile:     filepath.Join(n.dir, n.id),
-		Standing:      standingOf{node: n},
-		MayRejoin:     func() (yes bool) { n.locked(func() { yes = n.mayRejoin }); return yes },
-		Room:          func(context.Context) (int64, error) { return n.room, n.readErr },
-		QueuedOnOlder: func(context.Context, string) int { return 42 },
-		IsReplica:     func(fsm.Member) bool { return false },
+		OrderFile: filepath.Join(n.dir, n.id),
+		Standing:  standingOf{node: n},
+		MayRejoin: func() (yes bool) { n.locked(func() { yes = n.mayRejoin }); return yes },
+		Room:      func(context.Context) (int64, error) { return n.room, n.readErr },
+		IsReplica: func(fsm.Member) bool { return false },
 	})
 }
 

@@ -13,7 +13,6 @@ import (
 
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 )
@@ -37,7 +36,6 @@ const (
 )
 
 var (
-	errVersion     = errors.New("not all nodes have been upgraded")
 	errStopped     = errors.New("it was stopped")
 	errJoined      = errors.New("it has joined a cluster again")
 	errUnconfirmed = errors.New("the commit was not confirmed")
@@ -65,9 +63,6 @@ func (s *Service) give(ctx context.Context, departed func() bool) error {
 	store, g, own := s.config.Store, &giver{Service: s, failures: map[string]int{}, pieceSize: pieceBytes}, s.own()
 	if waiting, _ := store.Backlog(); waiting == 0 && own.Durable == 0 {
 		return nil
-	}
-	if s.config.Cluster.View().Version < fsm.Version6 {
-		return errVersion
 	}
 	if len(own.To) > 0 {
 		g.target = own.To[len(own.To)-1]
@@ -116,7 +111,7 @@ func (s *Service) CheckLeave(ctx context.Context) error {
 }
 
 // leaveMethod returns the text of a member's [Service.CheckLeave], or "".
-var leaveMethod = peercall.Method[peercall.None, string]{Name: "backlog.leave", Since: fsm.Version7, Timeout: 3 * time.Second}
+var leaveMethod = peercall.Method[peercall.None, string]{Name: "backlog.leave", Timeout: 3 * time.Second}
 
 func (s *Service) serveLeave(ctx context.Context, _ peercall.None) string {
 	ctx, cancel := context.WithTimeout(ctx, leaveMethod.Timeout*2/3)

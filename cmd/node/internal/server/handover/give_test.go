@@ -130,11 +130,10 @@ func TestCheckLeaveRefusesOnlyToStrandDurableEvents(t *testing.T) {
 func TestEventsStayIfTheyCannotBeMoved(t *testing.T) {
 	for reason, prepare := range map[string]func(*world){
 		"node a: it does not respond: broken; node b: it has no room for more events": func(w *world) { w.a.down, w.b.room = true, 0 },
-		"not all nodes have been upgraded":                                            func(w *world) { w.view.Version = fsm.Version5 },
-		"node a: EOF; node b: EOF":                                                    func(w *world) { w.a.readErr, w.b.readErr = io.EOF, io.EOF },
-		"EOF":                                                                         func(w *world) { w.g.readErr = io.EOF },
-		"it knows no member":                                                          func(w *world) { w.view.Servers = []fsm.Server{{ID: "g"}} },
-		"broken":                                                                      func(w *world) { w.g.diskErr = errBroken },
+		"node a: EOF; node b: EOF": func(w *world) { w.a.readErr, w.b.readErr = io.EOF, io.EOF },
+		"EOF":                      func(w *world) { w.g.readErr = io.EOF },
+		"it knows no member":       func(w *world) { w.view.Servers = []fsm.Server{{ID: "g"}} },
+		"broken":                   func(w *world) { w.g.diskErr = errBroken },
 		"node a: broken; node b: broken": func(w *world) {
 			w.at("release", 1, func(do func() error) error { w.a.refusal, w.b.refusal = errBroken, errBroken; return do() })
 		},
@@ -338,7 +337,6 @@ func TestGiverThatIsAMemberAgainAfterAnAbsenceKeepsTheRest(t *testing.T) {
 
 func TestCheckRemoveRefusesOnlyForARunningMemberWithoutATaker(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.view.Version = fsm.Version7
 		w.view.Servers = append(w.view.Servers, fsm.Server{ID: "g"})
 		w.g.durable = true
 		check := func(refused bool) {

@@ -68,8 +68,6 @@ type Config struct {
 	MayRejoin func() bool
 	// Room brings the local replica up to date, and returns how many bytes of events this node can take.
 	Room func(ctx context.Context) (int64, error)
-	// QueuedOnOlder counts the queued events of a member below cluster version 6, which has no reports.
-	QueuedOnOlder func(ctx context.Context, node string) int
 	// OrderFile is where the node records which receivers wait for other nodes.
 	OrderFile string
 	NoSpool   bool

@@ -12,7 +12,6 @@ import (
 
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 	"floe/transport/http/api"
 )
 
@@ -26,7 +25,7 @@ const (
 
 // progressMethod reports how far a node has delivered the backlogs with the given serials.
 var progressMethod = peercall.Method[[]uint64, progress]{
-	Name: "backlog.progress", Since: fsm.Version6, Timeout: 2 * time.Second, DownTimeout: callTime,
+	Name: "backlog.progress", Timeout: 2 * time.Second, DownTimeout: callTime,
 }
 
 type progress struct {

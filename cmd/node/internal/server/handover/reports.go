@@ -26,11 +26,11 @@ const (
 
 var (
 	reportMethod = peercall.Method[report, peercall.None]{
-		Name: "backlog.report", Since: fsm.Version6, Timeout: callTime, DownTimeout: downTime,
+		Name: "backlog.report", Timeout: callTime, DownTimeout: downTime,
 	}
 	// lookupMethod returns the latest report of the node with the given id, or nil.
 	lookupMethod = peercall.Method[string, *report]{
-		Name: "backlog.lookup", Since: fsm.Version6, Timeout: callTime, DownTimeout: downTime,
+		Name: "backlog.lookup", Timeout: callTime, DownTimeout: downTime,
 	}
 )
 
@@ -86,9 +86,6 @@ func (s *Service) Report(ctx context.Context) error {
 }
 
 func (s *Service) reportOf(h api.Handover) report {
-	if s.config.Cluster.View().Version < fsm.Version7 {
-		return report{Handover: h}
-	}
 	return report{Handover: h, EmptyRun: s.emptyRun}
 }
 
@@ -202,10 +199,6 @@ func (s *Service) Lookup(ctx context.Context, node string) api.Handover {
 	if r := replies[node]; r != nil {
 		s.remember(*r) // it may be removed before its first report
 		return r.Handover
-	}
-	if peercall.Older(failed[node]) {
-		return api.Handover{Node: node, State: api.HandoverFinished, Reason: errVersion.Error(),
-			Remaining: s.config.QueuedOnOlder(ctx, node)}
 	}
 	latest := s.latest(node, replies)
 	if latest == nil {

@@ -70,17 +70,6 @@ func TestMembersFollowARemovedNodeUntilItHasNothingToReport(t *testing.T) {
 	})
 }
 
-func TestNoCallIsSentBeforeVersion6(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.view.Version, w.view.Servers = fsm.Version5, append(w.view.Servers, fsm.Server{ID: "g"})
-		w.around = func(step, _ string, _ func() error) error { t.Error(step); return nil }
-		background(t, w.g.service.Report)
-		pass(time.Minute)
-		w.give(t.Context())
-		w.b.expect(t, api.HandoverFinished, 42, "")
-	})
-}
-
 func TestNodeThatIsRemovedBeforeItsFirstReportIsFollowedAndLoggedOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		if w.b.expect(t, api.HandoverSilent, 0, ""); w.b.service.HadBacklog("g") {

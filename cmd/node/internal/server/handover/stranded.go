@@ -16,7 +16,7 @@ import (
 
 // dismissMethod makes a member forget what a former member has left behind, and reports whether there was anything.
 var dismissMethod = peercall.Method[string, bool]{
-	Name: "backlog.dismiss", Since: fsm.Version7, Timeout: 2 * time.Second, DownTimeout: downTime,
+	Name: "backlog.dismiss", Timeout: 2 * time.Second, DownTimeout: downTime,
 }
 
 // harmful reports whether a former member's events may be lost, or will not move without an operator.

@@ -18,7 +18,6 @@ func wantOne(t *testing.T, texts []string, want string) {
 
 func TestStrandedDurableEventsAreAProblemUntilTheyAreGivenUp(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.view.Version = fsm.Version7
 		w.view.Servers = append(w.view.Servers, fsm.Server{ID: "g"})
 		w.g.durable = true
 		background(t, w.a.service.Report)

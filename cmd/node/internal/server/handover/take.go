@@ -9,16 +9,15 @@ import (
 	"time"
 
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 	"floe/transport/delivery"
 	"floe/transport/standing"
 )
 
 // The calls of a giver. The request of roomMethod is a size in bytes, and that of uploadMethod a piece in MessagePack.
 var (
-	roomMethod   = peercall.Method[int, roomReply]{Name: "backlog.room", Since: fsm.Version6, Timeout: 2 * time.Second}
-	uploadMethod = peercall.Method[[]byte, peercall.None]{Name: "backlog.upload", Since: fsm.Version6, Timeout: 10 * time.Second}
-	commitMethod = peercall.Method[commitRequest, commitReply]{Name: "backlog.commit", Since: fsm.Version6, Timeout: 5 * time.Second}
+	roomMethod   = peercall.Method[int, roomReply]{Name: "backlog.room", Timeout: 2 * time.Second}
+	uploadMethod = peercall.Method[[]byte, peercall.None]{Name: "backlog.upload", Timeout: 10 * time.Second}
+	commitMethod = peercall.Method[commitRequest, commitReply]{Name: "backlog.commit", Timeout: 5 * time.Second}
 )
 
 type roomReply struct {

@@ -23,7 +23,7 @@ func TestExportAddressesLinksAndListsTheRest(t *testing.T) {
 	}
 	state, s := fsm.New(fsm.Config{}), remote("s")
 	for i, op := range []fsm.Op{
-		fsm.Init{ClusterID: "c", Instance: "I", Version: fsm.Version5}, fsm.CreateTopic{Name: "aa"}, fsm.CreateTopic{Name: "b"},
+		fsm.Init{ClusterID: "c", Instance: "I", Version: fsm.ProgramVersion}, fsm.CreateTopic{Name: "aa"}, fsm.CreateTopic{Name: "b"},
 		fsm.Link{From: "b", To: "aa", Cost: 7}, fsm.Link{From: "b", Remote: remote("up")}, fsm.Link{From: "b", Remote: remote("down")},
 		fsm.Subscribe{Topic: "aa", Subscription: topics.Subscription{
 			Identity: s.Identity, Proxy: s.Proxy, QoS: []topics.Setting{{Key: "k", Value: "v"}}}},
@@ -72,7 +72,7 @@ func TestParseAddressRejectsIncompleteAddresses(t *testing.T) {
 func TestExportListsAllThatIceStormCannotHold(t *testing.T) {
 	state, m := fsm.New(fsm.Config{}), topics.Messages{MType: 1000, SubID: -1}
 	for i, op := range []fsm.Op{
-		fsm.Init{ClusterID: "c", Instance: "I", Version: fsm.Version5}, fsm.CreateTopic{Name: "a"},
+		fsm.Init{ClusterID: "c", Instance: "I", Version: fsm.ProgramVersion}, fsm.CreateTopic{Name: "a"},
 		fsm.Link{From: "a", Remote: &topics.Remote{Identity: m.Identity(), Messages: &m}},
 		fsm.SetGrant{Grant: access.Grant{Who: "10.0.0.0/8"}},
 	} {

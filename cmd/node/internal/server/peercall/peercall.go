@@ -1,5 +1,5 @@
 // Package peercall defines typed calls between the nodes of a cluster. A [Method] encodes the bodies, limits the time,
-// and calls several nodes at once. [Older] recognizes a node whose release lacks a method.
+// and calls several nodes at once.
 package peercall
 
 import (
@@ -29,8 +29,6 @@ type None struct{}
 // Method describes a peer call. Bodies are JSON, except that a []byte is sent unchanged.
 type Method[Request, Reply any] struct {
 	Name string
-	// Since is the cluster version below which no other node is called. The error then satisfies [Older].
-	Since uint32
 	// Timeout, if not 0, is how long a node has to respond. A call then also leaves a third of the time until its
 	// context's deadline to the caller.
 	Timeout time.Duration
@@ -64,9 +62,6 @@ func (m Method[Request, Reply]) Serve(p Peers, serve func(context.Context, Reque
 func (m Method[Request, Reply]) Call(ctx context.Context, p Peers, node string, r Request) (reply Reply, err error) {
 	if m.Local != nil && node == p.ID() {
 		return m.Local(ctx, r), nil
-	}
-	if node != p.ID() && p.View().Version < m.Since {
-		return reply, &cluster.Refused{Code: cluster.CodeUnknownMethod, Text: fmt.Sprintf("%s needs cluster version %d", m.Name, m.Since)}
 	}
 	if limit := m.Timeout; limit > 0 {
 		if m.DownTimeout > 0 && !p.Alive(node) {
@@ -140,12 +135,6 @@ func decode(body []byte, to any) error {
 	return json.Unmarshal(body, to)
 }
 
-// Older reports whether a call failed because the node, or the cluster version, lacks the method.
-func Older(err error) bool {
-	refused, ok := errors.AsType[*cluster.Refused](err)
-	return ok && refused.Code == cluster.CodeUnknownMethod
-}
-
 // NotSent reports whether a call that failed has certainly not reached the node.
 func NotSent(err error) bool {
 	var e interface{ NotSent() bool }
@@ -155,8 +144,6 @@ func NotSent(err error) bool {
 // Reason explains why a call failed, as a clause about the node.
 func Reason(err error) string {
 	switch {
-	case Older(err):
-		return "it runs an older version"
 	case errors.Is(err, &cluster.Refused{Code: cluster.CodeNotMember}):
 		return "it does not know this node as a member"
 	case errors.Is(err, context.DeadlineExceeded):

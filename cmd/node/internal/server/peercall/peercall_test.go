@@ -11,18 +11,16 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-// peers is node "self" of a cluster in which "old" lacks all methods, and "hung" and "down" never respond.
+// peers is node "self" of a cluster in which "hung" and "down" never respond.
 type peers struct{ handler cluster.Handler }
 
 func (*peers) ID() string                           { return "self" }
-func (*peers) View() *fsm.View                      { return &fsm.View{Version: 5} }
+func (*peers) View() *fsm.View                      { return &fsm.View{} }
 func (*peers) Alive(node string) bool               { return node != "down" }
 func (p *peers) Handle(_ string, h cluster.Handler) { p.handler = h }
 
 func (p *peers) Call(ctx context.Context, node, _ string, body []byte) ([]byte, error) {
 	switch node {
-	case "old":
-		return nil, &cluster.Refused{Code: cluster.CodeUnknownMethod}
 	case "hung", "down":
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -30,14 +28,13 @@ func (p *peers) Call(ctx context.Context, node, _ string, body []byte) ([]byte, 
 	return p.handler(ctx, "self", body)
 }
 
-func TestGatherSeparatesRepliesFromOlderAndSilentNodes(t *testing.T) {
+func TestGatherSeparatesRepliesFromSilentNodes(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		p := &peers{}
 		m := Method[int, int]{Timeout: time.Second, Local: func(_ context.Context, n int) int { return -n }}
 		m.Serve(p, func(_ context.Context, n int) int { return 2 * n })
-		replies, failed := m.Gather(t.Context(), p, []string{"self", "new", "old", "hung"}, 4)
-		if !maps.Equal(replies, map[string]int{"self": -4, "new": 8}) || len(failed) != 2 ||
-			Reason(failed["old"]) != "it runs an older version" || Reason(failed["hung"]) != "it did not respond in time" {
+		replies, failed := m.Gather(t.Context(), p, []string{"self", "new", "hung"}, 4)
+		if !maps.Equal(replies, map[string]int{"self": -4, "new": 8}) || len(failed) != 1 || Reason(failed["hung"]) != "it did not respond in time" {
 			t.Fatal(replies, failed)
 		}
 		if _, err := p.handler(t.Context(), "new", []byte("{")); err == nil {
@@ -77,17 +74,6 @@ func TestBytesAndEmptyBodiesAreNotJSON(t *testing.T) {
 	Method[None, int]{}.Serve(p, func(context.Context, None) int { return 1 })
 	if got, err := p.handler(t.Context(), "old", nil); string(got) != "1" || err != nil {
 		t.Errorf("an empty request got %q: %v", got, err)
-	}
-}
-
-func TestMethodReachesNoOtherNodeBeforeItsClusterVersion(t *testing.T) {
-	for since, want := range map[uint32]int{5: 2, 6: 1} {
-		p, m := &peers{}, Method[None, None]{Since: since}
-		m.Serve(p, func(context.Context, None) None { return None{} })
-		replies, failed := m.Gather(t.Context(), p, []string{"self", "new"}, None{})
-		if len(replies) != want || Older(failed["new"]) != (since == 6) {
-			t.Errorf("since %d: %v, %v", since, replies, failed)
-		}
 	}
 }
 

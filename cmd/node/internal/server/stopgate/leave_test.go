@@ -68,6 +68,11 @@ func TestNodeLeavesOnceAMissingVoterIsBack(t *testing.T) {
 			go func() { left <- stopByLeaving(t, n, wait, nil) }()
 			time.Sleep(away)
 			missing.Restart()
+			for _, other := range c.Nodes {
+				if other != n {
+					other.Handle("node.stop", func(context.Context, string, []byte) ([]byte, error) { return []byte(ready(0)), nil })
+				}
+			}
 			if !<-left {
 				t.Errorf("with a wait of %v, the node has not left", wait)
 			}

@@ -26,7 +26,7 @@ import (
 	"floe/cmd/node/internal/server/peercall"
 )
 
-// getReport returns a voter's report. Releases up to v0.3.0 refuse it as unknown.
+// getReport returns a voter's report.
 var getReport = peercall.Method[peercall.None, report]{Name: "node.stop"}
 
 const (
@@ -248,14 +248,10 @@ func (g *Gate) gather(ctx context.Context, ids []string) map[string]*report {
 	return reports
 }
 
-// ask returns a voter's report, or nil. It checks readiness itself too, because v0.4.0 reports a full disk as ready.
+// ask returns a voter's report, or nil. It checks readiness itself too, by the test that every removal uses.
 func (g *Gate) ask(ctx context.Context, id string) *report {
 	node := g.config.Node
 	r, err := getReport.Call(ctx, node, id, peercall.None{})
-	if peercall.Older(err) {
-		ready := node.CanStore(ctx, id) == nil
-		return &report{HasLeader: ready, Ready: ready}
-	}
 	if err != nil {
 		return nil
 	}

@@ -38,7 +38,7 @@ func inVirtualTime(t *testing.T, test func(*testing.T)) {
 	})
 }
 
-// withCluster runs a test on size voters, of which the first gated have a gate. The rest stand for older releases.
+// withCluster runs a test on size voters, of which the first gated have a gate.
 func withCluster(t *testing.T, size, gated int, test func(*gatedCluster)) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := &gatedCluster{t: t, requests: map[int]chan struct{}{}}
@@ -136,17 +136,13 @@ func TestVoterOfHealthyClusterStopsAtOnce(t *testing.T) {
 }
 
 func TestNeededVoterWaitsUntilTheOtherIsBack(t *testing.T) {
-	for name, gated := range map[string]int{"all nodes have gates": 3, "the others have none": 1} {
-		t.Run(name, func(t *testing.T) {
-			withCluster(t, 3, gated, func(c *gatedCluster) {
-				c.Network.Isolate("n3", c.Names()...)
-				c.askToStop(0)
-				c.wantRunningAfter(20*time.Second, 3)
-				c.Network.HealAll()
-				c.wantRunningAfter(15*time.Second, 2)
-			})
-		})
-	}
+	withCluster(t, 3, 3, func(c *gatedCluster) {
+		c.Network.Isolate("n3", c.Names()...)
+		c.askToStop(0)
+		c.wantRunningAfter(20*time.Second, 3)
+		c.Network.HealAll()
+		c.wantRunningAfter(15*time.Second, 2)
+	})
 }
 
 func TestVoterWaitsThroughAnElection(t *testing.T) {
