@@ -11,8 +11,7 @@ const groupsSuite, groupName = "groups", "workers"
 
 func init() {
 	suites[groupsSuite] = suite{
-		usage: "scripts/bench groups: durable queue groups with nats.go on both sides, compared with JetStream\n" +
-			"  With v0.10.0 as --baseline, add --rows '^draining'; the other rows need later features.\n",
+		usage: "scripts/bench groups: durable queue groups with nats.go on both sides, compared with JetStream\n",
 		rows:    groupRows,
 		prepare: (*bench).prepareNATS,
 	}

@@ -60,7 +60,7 @@ func (m *Monitor) CompareStates(ctx context.Context, r *raftnet.Raft, marks *rep
 func (m *Monitor) compareDigests(own []replica.Mark, hellos map[string]discovery.Hello, voters []string) {
 	others := map[string][]replica.Mark{}
 	for id, h := range hellos {
-		if id != m.ID && !h.Halted { // older releases keep recording digests after they halt, and those are wrong
+		if id != m.ID && !h.Halted { // a halted state says nothing about the others
 			others[id] = h.Marks
 		}
 	}

@@ -22,7 +22,7 @@ const round = 250 * time.Millisecond
 
 // offerDetour makes n3 offer a detour to a leader, at this node's last index plus ahead. Calls to n1 hang.
 func (n *node) offerDetour(leader string, ahead uint64) {
-	rafttest.Apply(n.t, n.State, fsm.Init{ClusterID: "c", Instance: "i", Version: fsm.Version4})
+	rafttest.Apply(n.t, n.State, fsm.Init{ClusterID: "c", Instance: "i", Version: fsm.ProgramVersion})
 	n.Call = func(ctx context.Context, id, _ string, _ []byte) ([]byte, error) {
 		if id == "n1" {
 			<-ctx.Done()

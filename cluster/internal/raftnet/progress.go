@@ -89,7 +89,7 @@ type LeaderPace struct {
 	delayAt time.Time
 }
 
-// Record stores the values from a leader's hello. Older releases send neither.
+// Record stores the values from a leader's hello.
 func (p *LeaderPace) Record(election, delay time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

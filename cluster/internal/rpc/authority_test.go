@@ -13,7 +13,7 @@ import (
 
 func TestOnlyOpenMethodsServeNonMembersAndOutdatedAuthority(t *testing.T) {
 	c := fakecluster.New(fsm.New(fsm.Config{}))
-	c.Commit(fsm.Init{ClusterID: "c", Version: fsm.Version7})
+	c.Commit(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion})
 	withdrawal, err := c.Commit(fsm.SetAccessDefault{Deny: true})
 	if err != nil {
 		t.Fatal(err)

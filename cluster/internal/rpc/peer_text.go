@@ -6,7 +6,7 @@ import (
 )
 
 // This file is the only place in the cluster packages that matches on floe's own error texts. Peers send these
-// distinctions as text only, and older releases (v0.3.0) match on the same texts, so they must not be reworded.
+// distinctions as text only, and released nodes match on the same texts, so they must not be reworded.
 const (
 	textNotLeader    = "this node is not the leader"
 	textIsMember     = " is a member,"

@@ -28,10 +28,16 @@ func stopByLeaving(t *testing.T, n *clustertest.Node, wait time.Duration, refusa
 	return n.Identity().State == logstore.Left
 }
 
+// stay makes a node report that it is ready, and was not asked to stop.
+func stay(n *clustertest.Node) {
+	n.Handle("node.stop", func(context.Context, string, []byte) ([]byte, error) { return []byte(ready(0)), nil })
+}
+
 func TestNodesThatLeaveAtOnceKeepAWorkingLastNode(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := clustertest.New(t, 4)
 		last := c.Follower()
+		stay(last)
 		var all sync.WaitGroup
 		for _, n := range c.Nodes {
 			all.Go(func() {
@@ -62,17 +68,14 @@ func TestNodeLeavesOnceAMissingVoterIsBack(t *testing.T) {
 	for wait, away := range map[time.Duration]time.Duration{0: leaveTimeout / 3, time.Hour: 3 * leaveTimeout} {
 		inVirtualTime(t, func(t *testing.T) {
 			c := clustertest.New(t, 3)
+			stay(c.Leader())
 			missing := c.Follower()
 			missing.Kill()
 			n, left := c.Follower(), make(chan bool)
 			go func() { left <- stopByLeaving(t, n, wait, nil) }()
 			time.Sleep(away)
 			missing.Restart()
-			for _, other := range c.Nodes {
-				if other != n {
-					other.Handle("node.stop", func(context.Context, string, []byte) ([]byte, error) { return []byte(ready(0)), nil })
-				}
-			}
+			stay(missing)
 			if !<-left {
 				t.Errorf("with a wait of %v, the node has not left", wait)
 			}
