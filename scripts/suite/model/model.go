@@ -260,7 +260,7 @@ func groupIdentity(name string) topics.Identity {
 	return topics.Identity{Category: "group", Name: name}
 }
 
-// addGroup assumes a valid name, a durable topic and cluster version 10, because the model has no policies.
+// addGroup assumes a valid name and a durable topic, because the model has no policies.
 func (m *Model) addGroup(o fsm.AddGroup) bool {
 	id := groupIdentity(o.Name)
 	key := subscriptionKey(o.Topic, id)

@@ -42,7 +42,7 @@ type durableGroup struct {
 	badSince sync.Map // from durableEvent to time.Time
 }
 
-// addGroups declares a site's groups. If the site has nodes of an older release, that waits until they are upgraded.
+// addGroups declares a site's groups. If the cluster version is too low, run declares them once it has risen.
 func (d *Durable) addGroups(ctx context.Context, site Site) error {
 	queues := []string{groupName}
 	if !d.MixedReleases {
@@ -54,18 +54,11 @@ func (d *Durable) addGroups(ctx context.Context, site Site) error {
 		g.DurableSubscriber = check.DurableSubscriber{Name: site.Name + "-group-" + queue, Site: site.Name, Group: true,
 			Pipeline: queue == groupName && !d.MixedReleases}
 		d.groups = append(d.groups, g)
-		if err := g.declare(ctx); err != nil && !needsUpgrade(err) {
+		if err := g.declare(ctx); err != nil && kindOf(err) != api.Version {
 			return err
 		}
 	}
 	return nil
-}
-
-func needsUpgrade(err error) bool {
-	if e, ok := errors.AsType[*api.Error](err); ok && (e.Kind == api.Version || e.Kind == api.NotFound) {
-		return true
-	}
-	return errors.Is(err, errors.ErrUnsupported)
 }
 
 // declare declares the groups of both steps through each node. The read brings that node's replica up to date.
