@@ -109,9 +109,7 @@ func TestCutOffNodeServesItsLastState(t *testing.T) {
 	survivor := c.Followers()[0]
 	survivor.Must("create", "first")
 	survivor.Must("create", "last")
-	changed := survivor.WaitAnswering().AppliedIndex
-	// After an idle second, the leader appends an entry that records on every disk that the last change is committed.
-	survivor.WaitStatus("past the last change", func(s api.Status) bool { return s.AppliedIndex > changed })
+	time.Sleep(3 * time.Second) // a node stores its applied index within 0.8 s, and nothing shows when it has
 	c.Kill()
 	survivor.Start("--join", c.Peers())
 	survivor.WaitStatus("looking for the others", func(s api.Status) bool { return s.Role == "follower" || s.Role == "candidate" })
