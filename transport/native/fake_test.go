@@ -39,6 +39,13 @@ func (g *group) do(t testing.TB, op fsm.Op) {
 	}
 }
 
+// newAlone returns a Native without topics or other nodes, for the tests of its parts.
+func newAlone(c Config) *Native {
+	g := fakecluster.New(fsm.New(fsm.Config{}))
+	c.Group, c.Hub = g, delivery.New(delivery.Config{Group: g})
+	return New(c)
+}
+
 // noIceOpener is a delivery.Opener for tests without Ice subscribers.
 type noIceOpener struct{}
 
@@ -64,6 +71,8 @@ func newStreams() (a, b *stream) {
 	closed, once := make(chan struct{}), &sync.Once{}
 	return &stream{in: x, out: y, closed: closed, once: once}, &stream{in: y, out: x, closed: closed, once: once}
 }
+
+func (*stream) TakesAtOnce(int) bool { return false }
 
 func (s *stream) ReadFrame() ([]byte, error) {
 	select {

@@ -86,7 +86,7 @@ func (n *Native) addInlets() {
 			continue
 		}
 		in := &inlet{node: m.ID, retry: wake.NewSignal(), paused: wake.NewSignal()}
-		in.failing = !n.alive(m.ID)
+		in.failing = !n.config.Group.Alive(m.ID)
 		n.inlets[m.ID] = in
 		n.notifyChanged()
 	}
@@ -206,17 +206,11 @@ func (n *Native) streamLost(in *inlet, err error) {
 		in.lostSince = time.Now()
 	}
 	in.lost = err
-	if !n.alive(in.node) {
+	if !n.config.Group.Alive(in.node) {
 		in.lost = nil
 	}
 	in.acked, in.failing, in.unsentPatterns, in.unsentPauses = 0, true, nil, nil
 	n.stopWaiting()
-}
-
-// alive reports whether gossip, if there is any, finds a node alive.
-func (n *Native) alive(node string) bool {
-	g, ok := n.config.Group.(interface{ Alive(node string) bool })
-	return !ok || g.Alive(node)
 }
 
 // receive opens one stream and reads events until it closes.

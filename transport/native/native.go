@@ -38,19 +38,21 @@ import (
 	"floe/transport/delivery"
 )
 
-// Group is the part of the cluster that this package needs: the replicated state. If it also has the method
-// Alive(node string) bool, a first subscription does not wait for the nodes that it reports as down.
+// Group is the part of the cluster that this package needs. *cluster.Node implements it.
 type Group interface {
 	View() *fsm.View
 	Changed() <-chan struct{}
 	Read(ctx context.Context) (*fsm.View, error)
+	// Alive reports whether gossip finds a node alive. A first subscription does not wait for the other nodes.
+	Alive(node string) bool
 }
 
-// Hub looks up topics and creates events. *delivery.Hub implements it, and shares its budget with this package's
-// queues.
+// Hub looks up topics and creates events. *delivery.Hub implements it.
 type Hub interface {
 	Topic(name string) *delivery.Topic
 	NewEvent(tail []byte) (*delivery.Event, error)
+	// Budget returns the budget that the hub shares with this package's queues.
+	Budget() *delivery.Budget
 }
 
 // Stream is a stream of frames between two nodes. *wire.Stream implements it and documents the methods.
@@ -59,6 +61,7 @@ type Stream interface {
 	WriteFrame(parts ...[]byte) error
 	Flush() error
 	Abort()
+	TakesAtOnce(bytes int) bool
 }
 
 // Config configures a [Native]. Node, Group, Hub and Open are required.
@@ -175,11 +178,7 @@ func New(config Config) *Native {
 	if n.config.AckTimeout <= 0 {
 		n.config.AckTimeout = time.Minute
 	}
-	if hub, ok := config.Hub.(interface{ Budget() *delivery.Budget }); ok {
-		n.budget = hub.Budget()
-	} else {
-		n.budget = delivery.NewBudget(delivery.BudgetConfig{Log: n.log})
-	}
+	n.budget = config.Hub.Budget()
 	n.wants.Store(&interest{})
 	n.SetQueue(config.QueueEvents, config.QueueBytes)
 	return n

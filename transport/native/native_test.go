@@ -245,7 +245,7 @@ func TestFullQueueDropsOldestAndReportsCount(t *testing.T) {
 }
 
 func TestQueueEnforcesByteLimit(t *testing.T) {
-	q := New(Config{QueueEvents: 1000, QueueBytes: 10_000}).newQueue(delivery.Owner{}, new(atomic.Uint64))
+	q := newAlone(Config{QueueEvents: 1000, QueueBytes: 10_000}).newQueue(delivery.Owner{}, new(atomic.Uint64))
 	ev, err := delivery.NewEvent(proto.AppendTail(nil, "op", 0, nil, Payload(make([]byte, 900))))
 	if err != nil {
 		t.Fatal(err)

@@ -3,13 +3,9 @@ package native
 import (
 	"floe/topics"
 	"floe/transport/delivery"
-	"floe/transport/wire"
 )
 
-// This optional interface is found by type assertion.
-var _ promptStream = (*wire.Stream)(nil)
-
-// So are these, by package delivery.
+// Package delivery finds these optional interfaces by type assertion.
 var (
 	_ = []interface {
 		PutExcept([]string, topics.ID, string, *delivery.Event, *delivery.Burst, bool)

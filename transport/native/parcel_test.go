@@ -131,7 +131,7 @@ func TestTakeStopsAtAMarkBetweenSmallMessages(t *testing.T) {
 func TestParcelIsSentAsTheFramesOfItsBundles(t *testing.T) {
 	framesOf := func(put func(s *sender, topic topics.ID, e envelope, msgs []Msg, b *delivery.Burst)) (frames [][]byte) {
 		near, far := newStreams()
-		s := &sender{stream: &gatedStream{stream: near, open: true}, queue: New(Config{}).newQueue(delivery.Owner{}, new(atomic.Uint64))}
+		s := &sender{stream: &gatedStream{stream: near, open: true}, queue: newAlone(Config{}).newQueue(delivery.Owner{}, new(atomic.Uint64))}
 		var b delivery.Burst
 		for i := range 3 {
 			put(s, topics.ID(i<<50), envelope{[]byte{'a' + byte(i)}, []byte("g"), 1}, make([]Msg, i+1), &b)
@@ -159,7 +159,7 @@ func TestParcelIsSentAsTheFramesOfItsBundles(t *testing.T) {
 
 func TestBundleWithTheTagOfParcelsIsRefused(t *testing.T) {
 	bundle := envelope{subject: []byte("a"), hops: 1}.bundle([]Msg{{}})
-	if err := (&router{native: New(Config{})}).receive(parcelTag, bundle.Tail); !errors.Is(err, errFrame) {
+	if err := (&router{native: newAlone(Config{})}).receive(parcelTag, bundle.Tail); !errors.Is(err, errFrame) {
 		t.Errorf("err = %v, want errFrame", err)
 	}
 }

@@ -26,9 +26,6 @@ type sender struct {
 	ended   bool
 }
 
-// promptStream is a [Stream] that can report whether a write would complete without blocking.
-type promptStream interface{ TakesAtOnce(bytes int) bool }
-
 // put queues a bundle, to be sent at the end of a burst at the latest.
 func (s *sender) put(i item, now int64, b *delivery.Burst) pressure {
 	s.queue.mu.Lock()
@@ -76,12 +73,11 @@ func (s *sender) Flush() {
 
 // canSendNow reports whether the held batch is a single frame that the stream accepts without blocking.
 func (s *sender) canSendNow() bool {
-	stream, ok := s.stream.(promptStream)
-	if !ok || len(s.held.items) != 1 || s.held.missed > 0 {
+	if len(s.held.items) != 1 || s.held.missed > 0 {
 		return false
 	}
 	only := s.held.items[0]
-	return only.topic != parcelTag && stream.TakesAtOnce(len(only.event.Tail))
+	return only.topic != parcelTag && s.stream.TakesAtOnce(len(only.event.Tail))
 }
 
 // take dequeues the next batch into s.held, if that is empty. s.writing must be held.

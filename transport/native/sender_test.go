@@ -21,7 +21,7 @@ func TestPublisherWritesOnlyWhatCannotBlock(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		near, far := newStreams()
 		stream, missed := &gatedStream{stream: near, open: true}, new(atomic.Uint64)
-		s := &sender{stream: stream, queue: New(Config{}).newQueue(delivery.Owner{}, missed)}
+		s := &sender{stream: stream, queue: newAlone(Config{}).newQueue(delivery.Owner{}, missed)}
 		publish := func(payloads ...string) {
 			var b delivery.Burst
 			for _, p := range payloads {

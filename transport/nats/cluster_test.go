@@ -34,6 +34,8 @@ type delayedFrame struct {
 	arrives time.Time
 }
 
+func (*delayedStream) TakesAtOnce(int) bool { return false }
+
 func (s *delayedStream) ReadFrame() ([]byte, error) {
 	select {
 	case f := <-s.in:

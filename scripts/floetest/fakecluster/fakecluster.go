@@ -112,3 +112,6 @@ func (c *Cluster) Skip(n uint64) {
 	defer c.mu.Unlock()
 	c.index = max(c.index, c.View().Index) + n
 }
+
+// Alive reports every node as alive.
+func (*Cluster) Alive(string) bool { return true }

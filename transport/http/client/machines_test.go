@@ -266,6 +266,8 @@ type peerStream struct {
 	a, b    *machine
 }
 
+func (*peerStream) TakesAtOnce(int) bool { return false }
+
 func (s *peerStream) ReadFrame() ([]byte, error) {
 	select {
 	case frame := <-s.in:

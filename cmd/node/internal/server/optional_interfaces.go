@@ -48,9 +48,7 @@ var (
 	_ interface{ CloseRead() error }  = (*socket.Conn)(nil)
 
 	// The protocol adapters.
-	_ interface{ Alive(string) bool }        = (*cluster.Node)(nil)
 	_ interface{ Changed() <-chan struct{} } = (*cluster.Node)(nil)
-	_ interface{ Budget() *delivery.Budget } = (*delivery.Hub)(nil)
 	_ delivery.Sink                          = (*native.Native)(nil)
 	_ iceserver.Replicated                   = (*ice.Face)(nil)
 	_ interface {
