@@ -210,7 +210,7 @@ func (f *Face) propose(ctx context.Context, r *server.Request, op fsm.Op) (fsm.R
 // fresh returns a view that contains every change acknowledged before the call. It falls back to the local replica if
 // no leader responds in time.
 func (f *Face) fresh(ctx context.Context) *fsm.View {
-	if f.impaired() != nil {
+	if f.group.Impaired() != nil {
 		return f.group.View()
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.config.ConfirmTimeout)

@@ -13,23 +13,6 @@ import (
 	"floe/transport/internal/diskfault"
 )
 
-// impairable is a Group that can detect that this node cannot follow the leader while another node can. Ice clients
-// fail over only when they lose their connection, so such a node closes it instead of returning an exception.
-type impairable interface {
-	Impaired() error
-	AwaitImpaired(ctx context.Context) error
-}
-
-var _ impairable = (*cluster.Node)(nil)
-
-// impaired returns the reason why clients should use another node, or nil.
-func (f *Face) impaired() error {
-	if g, ok := f.group.(impairable); ok {
-		return g.Impaired()
-	}
-	return nil
-}
-
 // change proposes op for the client of r, if its grant permits that. An impaired node makes the client fail over
 // instead of forwarding the change, because this node's replica would lack the change when it routes the client's
 // next events.
@@ -50,7 +33,7 @@ func (f *Face) changeAs(ctx context.Context, r *server.Request, opFor func(*auth
 			return permits(v, client, op)
 		},
 		Submit: func(ctx context.Context) (err error) {
-			reason := f.impaired()
+			reason := f.group.Impaired()
 			if retries := r.FailOver(reason); retries {
 				return reason
 			}
@@ -61,8 +44,8 @@ func (f *Face) changeAs(ctx context.Context, r *server.Request, opFor func(*auth
 	if errors.As(err, new(*access.Denial)) {
 		return fsm.Result{}, f.denied(r, err)
 	}
-	if g, ok := f.group.(impairable); ok && neverApplied(err) {
-		r.FailOver(g.AwaitImpaired(ctx))
+	if neverApplied(err) {
+		r.FailOver(f.group.AwaitImpaired(ctx))
 	}
 	return result, err
 }
@@ -101,5 +84,5 @@ func (f *Face) Outdated(id proto.Identity) error {
 	if id.Category != f.group.View().Graph.Instance() || !isTopicObject(id.Name) {
 		return nil
 	}
-	return f.impaired()
+	return f.group.Impaired()
 }

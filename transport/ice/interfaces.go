@@ -19,6 +19,11 @@ type Group interface {
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 	// Read returns a view that contains every change acknowledged before the call. It fails without a leader.
 	Read(ctx context.Context) (*fsm.View, error)
+	// Impaired returns an error if this node cannot follow the leader while another node can. Ice clients fail over only
+	// when they lose their connection, so such a node closes it instead of returning an exception.
+	Impaired() error
+	// AwaitImpaired is like Impaired, but may first wait for the other nodes to elect a leader.
+	AwaitImpaired(ctx context.Context) error
 }
 
 // Hub routes events. It must know every topic in the Group's View.

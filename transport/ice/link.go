@@ -28,7 +28,7 @@ func (t *topic) link(ctx context.Context, c *server.Call) error {
 	if err := t.checkTarget(c.Request, &target); err != nil {
 		return err
 	}
-	reason := t.face.impaired() // the target may be newer than the local replica
+	reason := t.face.group.Impaired() // the target may be newer than the local replica
 	if retries := c.Request.FailOver(reason); retries {
 		return reason
 	}

@@ -67,7 +67,7 @@ func (f *Face) retrieve(ctx context.Context, c *server.Call) error {
 		return err
 	}
 	if !f.exists(ctx, name) {
-		c.Request.FailOver(f.impaired())
+		c.Request.FailOver(f.group.Impaired())
 		return proto.NoSuchTopic(name)
 	}
 	return f.returnTopic(c, name)

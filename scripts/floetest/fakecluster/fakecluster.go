@@ -115,3 +115,20 @@ func (c *Cluster) Skip(n uint64) {
 
 // Alive reports every node as alive.
 func (*Cluster) Alive(string) bool { return true }
+
+// ID returns "n1".
+func (*Cluster) ID() string { return "n1" }
+
+// Call fails, because no other node runs.
+func (*Cluster) Call(context.Context, string, string, []byte) ([]byte, error) {
+	return nil, errors.New("no other node runs")
+}
+
+// Handle does nothing, because no other node calls.
+func (*Cluster) Handle(string, func(context.Context, string, []byte) ([]byte, error)) {}
+
+// Impaired returns nil.
+func (*Cluster) Impaired() error { return nil }
+
+// AwaitImpaired returns nil.
+func (*Cluster) AwaitImpaired(context.Context) error { return nil }

@@ -27,6 +27,11 @@ type Group interface {
 	LeaderID() string
 	IsLeader() bool
 	LeaderChanged() <-chan struct{}
+	Term() uint64
+	// ProposeInTerm commits op only while this node is the leader of term. A leader knows only the renewals that it
+	// received in its own term. A leader that was paused for a long time therefore considers all leases expired. Its
+	// proposal to reassign the apps must then fail, instead of being forwarded to the new leader.
+	ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error)
 }
 
 // Config configures a Manager. Only Group is required.

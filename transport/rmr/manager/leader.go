@@ -160,7 +160,7 @@ func (t *leaseTracker) setLeading(isLeader bool, now time.Time) {
 // assign commits the changes that plan finds: the nodes that have gone down ("out") or come back ("in"), and new nodes
 // for the apps of dead nodes.
 func (m *Manager) assign(ctx context.Context) error {
-	term := m.term()
+	term := m.cfg.Group.Term()
 	if !m.cfg.Group.IsLeader() {
 		return nil
 	}
@@ -174,7 +174,7 @@ func (m *Manager) assign(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if _, err := m.proposeInTerm(ctx, term, op); err != nil {
+	if _, err := m.cfg.Group.ProposeInTerm(ctx, term, op, origin); err != nil {
 		return err
 	}
 	m.log.Info("nodes that serve apps", "out", op.Out, "back", op.In, "apps moved", len(op.Assign))
@@ -318,29 +318,6 @@ func candidates(v *fsm.View, dead func(string) bool) []string {
 }
 
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
-
-// termProposer is a Group that can restrict a proposal to one Raft term. A leader knows only the renewals that it
-// received in its own term. A leader that was paused for a long time therefore considers all leases expired. Its
-// proposal to reassign the apps must then fail, instead of being forwarded to the new leader.
-type termProposer interface {
-	Term() uint64
-	ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error)
-}
-
-func (m *Manager) term() uint64 {
-	if g, ok := m.cfg.Group.(termProposer); ok {
-		return g.Term()
-	}
-	return 0
-}
-
-// proposeInTerm proposes op, which must only commit while this node is the leader of term.
-func (m *Manager) proposeInTerm(ctx context.Context, term uint64, op fsm.Op) (fsm.Result, error) {
-	if g, ok := m.cfg.Group.(termProposer); ok {
-		return g.ProposeInTerm(ctx, term, op, origin)
-	}
-	return m.cfg.Group.Propose(ctx, op, origin)
-}
 
 // enterTerm records the term in which this node leads. If the term has changed, all leases are treated as renewed now,
 // because another node may have been the leader in between and granted leases.

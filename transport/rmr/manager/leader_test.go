@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"floe/cluster"
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 )
@@ -158,8 +157,6 @@ func TestOnlyTheLeaderGrantsLeasesAndOnlyToMembers(t *testing.T) {
 		}
 	})
 }
-
-var _ termProposer = (*cluster.Node)(nil)
 
 func TestLeasesCountFromTheStartOfATerm(t *testing.T) {
 	const lease = time.Second

@@ -96,6 +96,12 @@ func (g *fakeNode) registrations() (n int) {
 
 type handler = func(context.Context, string, []byte) ([]byte, error)
 
+func (*fakeNode) Term() uint64 { return 0 }
+
+func (g *fakeNode) ProposeInTerm(ctx context.Context, _ uint64, op fsm.Op, from string) (fsm.Result, error) {
+	return g.Propose(ctx, op, from)
+}
+
 func (g *fakeNode) Handle(name string, h handler) { g.methods.Store(name, h) }
 
 func (g *fakeNode) Call(ctx context.Context, node, name string, body []byte) ([]byte, error) {

@@ -34,6 +34,7 @@ import (
 type Group interface {
 	ID() string
 	View() *fsm.View
+	Changed() <-chan struct{}
 	IsLeader() bool
 	LeaderID() string
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
@@ -143,11 +144,10 @@ func (p *Prober) Run(ctx context.Context) error {
 	return nil
 }
 
-// sleep waits for a report or a state change if this node has nothing to probe or decide. It returns at once if the
-// Group does not announce changes.
+// sleep waits for a report or a state change if this node has nothing to probe or decide.
 func (p *Prober) sleep(ctx context.Context) {
-	changed := p.changed()
-	if changed == nil || p.config.Looks {
+	changed := p.config.Group.Changed()
+	if p.config.Looks {
 		return
 	}
 	if v := p.config.Group.View(); len(v.Distribution.Dead) > 0 || len(v.Routes.Facts.Unreachable()) > 0 {
@@ -156,14 +156,6 @@ func (p *Prober) sleep(ctx context.Context) {
 	if idle := p.dropIdleTally(); idle {
 		wake.On(ctx, changed, p.reported)
 	}
-}
-
-// changed returns a channel that is closed at the next state change, or nil if the Group does not announce changes.
-func (p *Prober) changed() <-chan struct{} {
-	if g, announces := p.config.Group.(interface{ Changed() <-chan struct{} }); announces {
-		return g.Changed()
-	}
-	return nil
 }
 
 // dropIdleTally drops the tally if it holds no reports. It returns true if there is no tally afterwards. The prober

@@ -93,7 +93,7 @@ func (p *Prober) probeE2TsIfInDoubt(ctx context.Context, r receivers) {
 // no connection to a route manager: a firewall may close their data ports to floe, and probes would fill the backlog of
 // a paused process.
 func (p *Prober) probeForStatus(ctx context.Context) time.Duration {
-	changed := p.changed()
+	changed := p.config.Group.Changed()
 	var endpoints []string
 	if p.config.Group.IsLeader() {
 		endpoints = p.currentReceivers().all
@@ -103,7 +103,7 @@ func (p *Prober) probeForStatus(ctx context.Context) time.Duration {
 		endpoints = slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return connected[e] })
 	}
 	p.observer.Round(ctx, statusTimeout, endpoints)
-	if changed != nil && p.config.Group.View().Routes.Facts.Empty() {
+	if p.config.Group.View().Routes.Facts.Empty() {
 		wake.On(ctx, changed)
 	}
 	return max(statusEvery, minRound(len(endpoints)))

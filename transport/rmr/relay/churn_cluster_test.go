@@ -103,6 +103,12 @@ func (n *ricNode) LeaderChanged() <-chan struct{} { return nil }
 
 type peerHandler = func(ctx context.Context, from string, body []byte) ([]byte, error)
 
+func (*ricNode) Term() uint64 { return 0 }
+
+func (n *ricNode) ProposeInTerm(ctx context.Context, _ uint64, op fsm.Op, from string) (fsm.Result, error) {
+	return n.Propose(ctx, op, from)
+}
+
 func (n *ricNode) Handle(method string, h peerHandler) { n.handlers.Store(method, h) }
 
 func (n *ricNode) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -12,12 +13,16 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// Group gives the relay access to the local replica of the cluster's state.
+// Group gives the relay access to the local replica of the cluster's state, and to the other nodes for detours.
+// *cluster.Node implements it.
 type Group interface {
 	// View returns the current state.
 	View() *fsm.View
 	// Changed returns a channel that is closed at the state's next change.
 	Changed() <-chan struct{}
+	ID() string
+	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
+	Handle(method string, handler func(ctx context.Context, from string, body []byte) ([]byte, error))
 }
 
 // Config configures a [Relay]. Only Group is required.

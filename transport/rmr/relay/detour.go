@@ -15,13 +15,6 @@ import (
 
 // A node that cannot connect to an endpoint sends its messages through a voter that can. See "Detours" in DESIGN.md.
 
-// peers is the optional part of a Group that detours need. *cluster.Node implements it.
-type peers interface {
-	ID() string
-	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
-	Handle(method string, handler func(ctx context.Context, from string, body []byte) ([]byte, error))
-}
-
 const (
 	// reachMethod fails unless the node can connect to the endpoint in the body.
 	reachMethod = "rmr.reach"
@@ -44,19 +37,19 @@ type detour struct {
 // findDetour returns a detour through the first voter that reaches the endpoint, or nil. dialErr is this node's failure.
 func (e *endpoint) findDetour(dialErr error) *detour {
 	r, v := e.relay, e.relay.cfg.Group.View()
-	if r.peers == nil || !allowsDetour(dialErr) {
+	if !allowsDetour(dialErr) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.ConnectTimeout/3)
 	defer cancel()
 	var voters []string
 	for _, s := range v.Servers {
-		if s.Voter && s.ID != r.peers.ID() {
+		if s.Voter && s.ID != r.cfg.Group.ID() {
 			voters = append(voters, s.ID)
 		}
 	}
 	node, found := reach.First(ctx, voters, func(ctx context.Context, node string) bool {
-		_, err := r.peers.Call(ctx, node, reachMethod, []byte(e.name))
+		_, err := r.cfg.Group.Call(ctx, node, reachMethod, []byte(e.name))
 		return err == nil
 	})
 	if !found {
@@ -87,7 +80,7 @@ func (d *detour) Write(frames []byte) (int, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.ConnectTimeout)
 	defer cancel()
-	refusal, err := r.peers.Call(ctx, d.node, forwardMethod, slices.Concat([]byte(d.endpoint.name+"\n"), frames))
+	refusal, err := r.cfg.Group.Call(ctx, d.node, forwardMethod, slices.Concat([]byte(d.endpoint.name+"\n"), frames))
 	var unsent interface{ NotSent() bool }
 	switch {
 	case len(refusal) > 0:

@@ -202,7 +202,7 @@ func TestOriginOfAppsThatShareAnAddress(t *testing.T) {
 
 // If a new link exists when a write fails, the failed writer flushes the unwritten frames to it.
 func TestOutboxResumesOnNewLinkAfterWriteError(t *testing.T) {
-	r := New(Config{Group: fsm.New(fsm.Config{})})
+	r := New(Config{Group: fakecluster.New(fsm.New(fsm.Config{}))})
 	defer func() { _ = r.Shutdown(t.Context()) }()
 	o := newOutbox(r, 10, 1<<20)
 	o.disconnected, o.unlinked = func(*link, error) {}, func() {}

@@ -26,7 +26,6 @@ type Relay struct {
 	queued atomic.Int64 // bytes in all outboxes
 
 	cfg    Config
-	peers  peers              // nil if cfg.Group cannot call other nodes
 	source []byte             // cfg.Source
 	log    listen.Log[string] // rate-limited per endpoint
 	ctx    context.Context    // canceled by Shutdown
@@ -90,11 +89,8 @@ func New(cfg Config) *Relay {
 	r.current.Store(&snapshot{})
 	r.tick()
 	r.update()
-	if p, ok := cfg.Group.(peers); ok {
-		r.peers = p
-		p.Handle(reachMethod, r.handleReach)
-		p.Handle(forwardMethod, r.handleForward)
-	}
+	cfg.Group.Handle(reachMethod, r.handleReach)
+	cfg.Group.Handle(forwardMethod, r.handleForward)
 	r.wg.Go(r.watch)
 	r.wg.Go(r.maintain)
 	return r

@@ -48,9 +48,8 @@ var (
 	_ interface{ CloseRead() error }  = (*socket.Conn)(nil)
 
 	// The protocol adapters.
-	_ interface{ Changed() <-chan struct{} } = (*cluster.Node)(nil)
-	_ delivery.Sink                          = (*native.Native)(nil)
-	_ iceserver.Replicated                   = (*ice.Face)(nil)
+	_ delivery.Sink        = (*native.Native)(nil)
+	_ iceserver.Replicated = (*ice.Face)(nil)
 	_ interface {
 		ProposeEach(context.Context, []fsm.Op, string) ([]fsm.Result, []error)
 		RecordFailure(fsm.Op, string, time.Time, error)
