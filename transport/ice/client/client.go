@@ -44,7 +44,6 @@ type Client struct {
 	locator *locator
 	opened  wake.Signal // notified when a connection is added
 
-	federation Federation
 	homes      homes
 	interfaces interfaces
 	closesAt   atomic.Pointer[time.Time] // see ExpectClose
@@ -74,7 +73,7 @@ func New(config Config) *Client {
 		slots: make(map[address]*slot), conns: make(map[*conn]struct{})}
 	c.locator, c.opened = newLocator(c), wake.NewSignal()
 	c.interfaces.list = net.InterfaceAddrs
-	c.openFederation()
+	c.loadHomes()
 	dialer := &resolve.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true}}
 	c.dialContext = dialer.DialContext
 	c.wg.Go(c.housekeep)

@@ -14,34 +14,21 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Federation is a [Clusters] that also lets links keep their receiving node and follow a replaced cluster.
-type Federation interface {
-	Clusters
-	// Receives reports whether a running member of a cluster still receives events at hostPort. known is false if the
-	// cluster cannot tell.
-	Receives(ctx context.Context, cluster, hostPort string) (receives, known bool)
-	// Target returns the current target of a link, or nil if the link does not exist. It must not block.
-	Target(from topics.ID, serial uint64) *topics.Remote
-	// GatewayAddresses returns those of [PeerPorts.LinkAddresses] that name one current node each. It must not block.
-	GatewayAddresses(cluster string) []string
-	// HomeFile returns the path of the file that records the receiving nodes, or "".
-	HomeFile() string
+// noClusters is the [Clusters] of a client that serves no links, such as that of a command.
+type noClusters struct{}
+
+func (noClusters) LinkProxy(context.Context, string, topics.ID) (proto.Proxy, error) {
+	return proto.Proxy{}, errors.New("no other clusters are known")
 }
 
-// plainClusters makes a Federation of any other Clusters.
-type plainClusters struct{ Clusters }
+func (noClusters) MessageSizeMax(string) int                            { return 0 }
+func (noClusters) Receives(context.Context, string, string) (_, _ bool) { return false, false }
+func (noClusters) Target(topics.ID, uint64) *topics.Remote              { return nil }
+func (noClusters) GatewayAddresses(string) []string                     { return nil }
+func (noClusters) HomeFile() string                                     { return "" }
 
-func (plainClusters) Receives(context.Context, string, string) (_, _ bool) { return false, false }
-func (plainClusters) Target(topics.ID, uint64) *topics.Remote              { return nil }
-func (plainClusters) GatewayAddresses(string) []string                     { return nil }
-func (plainClusters) HomeFile() string                                     { return "" }
-
-func (c *Client) openFederation() {
-	var ok bool
-	if c.federation, ok = c.config.Clusters.(Federation); !ok {
-		c.federation = plainClusters{c.config.Clusters}
-	}
-	if err := c.homes.load(c.federation.HomeFile()); err != nil {
+func (c *Client) loadHomes() {
+	if err := c.homes.load(c.config.Clusters.HomeFile()); err != nil {
 		c.log.Warn("links choose their receiving nodes again", "file", c.homes.path, "error", err)
 	}
 }
@@ -53,7 +40,7 @@ var errNoLinkObject = errors.New("it does not have the topic")
 
 // currentTarget returns the link's target, whose ids change when its cluster is replaced.
 func (s *link) currentTarget() *topics.Remote {
-	if to := s.client.federation.Target(s.from, s.serial); to != nil && to.Cluster != "" {
+	if to := s.client.config.Clusters.Target(s.from, s.serial); to != nil && to.Cluster != "" {
 		return to
 	}
 	return &s.remote
@@ -97,19 +84,13 @@ func (s *link) resolveCluster(ctx context.Context) (route, error) {
 
 // lookUpCluster returns the route through all gateways of the other cluster.
 func (s *link) lookUpCluster(ctx context.Context) (route, error) {
-	clusters := s.client.config.Clusters
-	if clusters == nil {
-		return route{}, errors.New("no other clusters are known")
-	}
 	p, err := s.clusterProxy(ctx)
 	if err != nil {
 		return route{}, err
 	}
-	if c, ok := clusters.(sizeAnnouncer); ok {
-		s.mu.Lock()
-		s.remoteLimit = c.MessageSizeMax(s.remote.Cluster)
-		s.mu.Unlock()
-	}
+	s.mu.Lock()
+	s.remoteLimit = s.client.config.Clusters.MessageSizeMax(s.remote.Cluster)
+	s.mu.Unlock()
 	if s.usesPeerPort() {
 		return s.peerRoute()
 	}
@@ -180,7 +161,7 @@ func (s *link) chooseNode(ctx context.Context, gateways []address) (address, err
 func (s *link) checkHome(ctx context.Context, home address, gateways []address, disowned bool) (gone bool, err error) {
 	c, cluster := s.client, s.remote.Cluster
 	if !slices.Contains(gateways, home) { // a member need not stay a gateway
-		if receives, _ := c.federation.Receives(ctx, cluster, home.hostPort()); !receives {
+		if receives, _ := c.config.Clusters.Receives(ctx, cluster, home.hostPort()); !receives {
 			return true, nil
 		}
 	} else if len(gateways) == 1 {
@@ -200,7 +181,7 @@ func (s *link) checkHome(ctx context.Context, home address, gateways []address, 
 		s.outage = homeOutage{}
 		return false, nil
 	}
-	receives, known := c.federation.Receives(ctx, cluster, home.hostPort())
+	receives, known := c.config.Clusters.Receives(ctx, cluster, home.hostPort())
 	switch {
 	case !receives && isRefusal(err) && reach() == nil: // it has started while its cluster was being queried
 		s.outage = homeOutage{}

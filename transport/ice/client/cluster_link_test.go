@@ -17,7 +17,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// farCluster is a fake [Federation] with two nodes, and a sender that links to it.
+// farCluster is a fake [Clusters] with two nodes, and a sender that links to it.
 type farCluster struct {
 	clusters
 	*fixture

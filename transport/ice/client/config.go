@@ -13,16 +13,25 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Clusters resolves the topics of other floe clusters.
+// Clusters resolves the topics of other floe clusters. It also lets links keep their receiving node and follow a
+// replaced cluster.
 type Clusters interface {
 	// LinkProxy returns the link proxy of a topic in another cluster, with the endpoints of all known nodes. It is
 	// called on each reconnect. An error that wraps [ErrGone] means that the cluster responded and no longer has the
 	// topic.
 	LinkProxy(ctx context.Context, cluster string, id topics.ID) (proto.Proxy, error)
+	// MessageSizeMax returns the message size limit of a cluster after LinkProxy, or 0 if it is unknown.
+	MessageSizeMax(cluster string) int
+	// Receives reports whether a running member of a cluster still receives events at hostPort. known is false if the
+	// cluster cannot tell.
+	Receives(ctx context.Context, cluster, hostPort string) (receives, known bool)
+	// Target returns the current target of a link, or nil if the link does not exist. It must not block.
+	Target(from topics.ID, serial uint64) *topics.Remote
+	// GatewayAddresses returns those of [PeerPorts.LinkAddresses] that name one current node each. It must not block.
+	GatewayAddresses(cluster string) []string
+	// HomeFile returns the path of the file that records the receiving nodes, or "".
+	HomeFile() string
 }
-
-// sizeAnnouncer is a [Clusters] that knows the message size limit of a cluster after LinkProxy. 0 means unknown.
-type sizeAnnouncer interface{ MessageSizeMax(cluster string) int }
 
 // Config configures a [Client]. Zero values select the defaults.
 type Config struct {
@@ -90,6 +99,9 @@ type Config struct {
 func (c Config) withDefaults() Config {
 	if c.Log == nil {
 		c.Log = hclog.NewNullLogger()
+	}
+	if c.Clusters == nil {
+		c.Clusters = noClusters{}
 	}
 	if canEncrypt := c.TLS != nil || c.TLSFor != nil; canEncrypt && !c.Selection.Ordered {
 		c.Selection.PreferSecure = true

@@ -46,13 +46,13 @@ func (c *conn) anyLink() *link {
 
 // inquire returns an error if the cluster reports that a node on which the connection depends is down.
 func (c *conn) inquire(cluster string) error {
-	federation, node := c.client.federation, c.address.hostPort()
+	clusters, node := c.client.config.Clusters, c.address.hostPort()
 	down := func(hostPort string) bool {
-		receives, known := federation.Receives(c.client.ctx, cluster, hostPort)
+		receives, known := clusters.Receives(c.client.ctx, cluster, hostPort)
 		return known && !receives
 	}
 	// The cluster does not know which node is behind a peer address that only the operator gave.
-	named := c.address.kind != endpointPeer || c.via != "" || slices.Contains(federation.GatewayAddresses(cluster), node)
+	named := c.address.kind != endpointPeer || c.via != "" || slices.Contains(clusters.GatewayAddresses(cluster), node)
 	switch {
 	case named && down(node):
 		return errReceiverDown

@@ -11,9 +11,9 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// witness is a fake [Federation] that reports one address as down, and cannot tell about the others.
+// witness is a fake [Clusters] that reports one address as down, and cannot tell about the others.
 type witness struct {
-	plainClusters
+	Clusters
 	down      string
 	delay     time.Duration
 	inquiries atomic.Int32
@@ -45,7 +45,7 @@ func TestInquiryFailsOnlyAConnectionThatDependsOnANodeThatIsDown(t *testing.T) {
 		"relay":                {peerPort("node"), "relay:1", "relay:1", errRelayDown},
 		"another node is down": {peerPort("node"), "relay:1", "other:1", nil},
 	} {
-		client := &Client{ctx: t.Context(), federation: &witness{down: tt.down}}
+		client := &Client{ctx: t.Context(), config: Config{Clusters: &witness{down: tt.down}}}
 		c := &conn{client: client, address: tt.to, via: tt.via}
 		if err := c.inquire("1234"); err != tt.want {
 			t.Errorf("%s: %v, want %v", name, err, tt.want)
@@ -57,7 +57,7 @@ func TestLateReplyStartsOneInquiryAtATime(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := asTopic(newServer(t))
 		s.set(always(holdReply))
-		w := &witness{plainClusters: plainClusters{&clusters{nodes: []proto.Endpoint{s.endpoint()}}}, delay: time.Minute}
+		w := &witness{Clusters: &clusters{nodes: []proto.Endpoint{s.endpoint()}}, delay: time.Minute}
 		st := newFixture(t, Config{Clusters: w}, delivery.Config{})
 		st.group.linkTo(otherCluster)
 		st.publish("a")

@@ -86,7 +86,7 @@ func (c *Client) HandoverNote(cluster string) []byte { return c.ownPath(cluster)
 
 // Cluster returns the id of the floe cluster that the link leads to, or "". It takes no lock.
 func (s *link) Cluster() string {
-	if to := s.client.federation.Target(s.from, s.serial); to != nil {
+	if to := s.client.config.Clusters.Target(s.from, s.serial); to != nil {
 		return to.Cluster
 	}
 	return s.firstCluster

@@ -170,6 +170,7 @@ func TestLinkResolvesProxyAgainAfterObjectNotExist(t *testing.T) {
 
 // clusters is a fake [Clusters] with one remote cluster.
 type clusters struct {
+	noClusters
 	mu    sync.Mutex
 	nodes []proto.Endpoint
 	err   error

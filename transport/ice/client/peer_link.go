@@ -54,7 +54,7 @@ func (s *link) usesPeerPort() bool {
 func (s *link) peerRoute() (route, error) {
 	cluster := s.remote.Cluster
 	id := proto.Identity{Category: cluster, Name: strconv.FormatUint(uint64(s.remote.Topic), 10)}
-	gateways := appendPeerAddresses(nil, cluster, s.client.federation.GatewayAddresses(cluster))
+	gateways := appendPeerAddresses(nil, cluster, s.client.config.Clusters.GatewayAddresses(cluster))
 	s.rank(gateways)
 	r := route{target: proto.AppendTarget(nil, id, ""), addresses: gateways}
 	if entrance, relays := s.client.entrance(cluster); !relays { // any address then has to stand for a node

@@ -123,18 +123,16 @@ func decodeProxy(encoded []byte) (proto.Proxy, error) {
 	return p, d.Err()
 }
 
-// remoteTopics implements client.Federation, client.PeerPorts and client.Entrances.
+// remoteTopics implements client.Clusters, client.PeerPorts and client.Entrances.
 type remoteTopics struct {
 	*federation.Federation
 	node *Node
 }
 
-var _ client.Federation = remoteTopics{}
-
-// HomeFile implements client.Federation.
+// HomeFile implements client.Clusters.
 func (f remoteTopics) HomeFile() string { return filepath.Join(f.node.options.DataDir, "links.json") }
 
-// Target implements client.Federation.
+// Target implements client.Clusters.
 func (f remoteTopics) Target(from topics.ID, serial uint64) *topics.Remote {
 	t := f.node.cluster.View().Graph.ByID(from)
 	if t == nil {
