@@ -13,6 +13,7 @@ import (
 	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/certs"
+	"floe/transport/clients"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
@@ -61,6 +62,17 @@ type Events interface {
 type Stream interface {
 	// Next returns the next line, or ctx's error. The caller owns the returned value.
 	Next(ctx context.Context) (api.Event, error)
+	// Poll is like Next, but reports false instead of waiting. It lets the queued lines be written together.
+	Poll() (api.Event, bool)
+	// Stop makes Next return io.EOF after the events that are queued now, and returns [api.StoppedStream.Total].
+	Stop() (total uint64)
+	// Identify names the stream's backlog in the status and the log, and returns its number there.
+	Identify(name, address string) (number uint64)
+	// Usage and Subscriptions describe the stream in the list of clients.
+	Usage() clients.Usage
+	Subscriptions() []clients.Subscription
+	// ReportDisconnect lets the status list the stream's backlog as lost.
+	ReportDisconnect(tooSlow bool)
 	Close()
 }
 

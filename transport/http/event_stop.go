@@ -12,19 +12,11 @@ import (
 // so no client can stop the stream of another.
 const streamHeader = "Floe-Stream"
 
-// stoppableStream is a [Stream] that can end after its backlog.
-type stoppableStream interface {
-	// Stop makes Next return io.EOF after the events that are queued now, and returns [api.StoppedStream.Total].
-	Stop() (total uint64)
-}
-
 // offerStop lets the client stop its stream, until withdraw is called.
 func (s *eventService) offerStop(w http.ResponseWriter, stream Stream) (withdraw func()) {
 	key := rand.Text()
-	if stoppable, ok := stream.(stoppableStream); ok {
-		s.stoppable.Store(key, stoppable)
-		w.Header().Set(streamHeader, key)
-	}
+	s.stoppable.Store(key, stream)
+	w.Header().Set(streamHeader, key)
 	return func() { s.stoppable.Delete(key) }
 }
 
@@ -33,5 +25,5 @@ func (s *eventService) stop(_ context.Context, r *http.Request) (api.StoppedStre
 	if !found {
 		return api.StoppedStream{}, errorf(api.NotFound, "this node has no such event stream")
 	}
-	return api.StoppedStream{Total: stream.(stoppableStream).Stop()}, nil
+	return api.StoppedStream{Total: stream.(Stream).Stop()}, nil
 }

@@ -28,7 +28,7 @@ type eventService struct {
 	events    Events   // may be nil
 	patterns  Patterns // may be nil
 	open      openStreams
-	stoppable sync.Map // of stoppableStream, by key
+	stoppable sync.Map // of Stream, by key
 	sizeMax   int      // largest event in bytes; 0 if unknown
 
 	describe  func(*api.Received) (string, error)                          // may be nil
@@ -330,19 +330,11 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 	}
 }
 
-// polledStream is a [Stream] whose queued lines can be written together.
-type polledStream interface {
-	// Poll is like Next, but reports false instead of waiting.
-	Poll() (api.Event, bool)
-}
-
 // nextLine returns the stream's next line, or an empty line if none arrives within the heartbeat interval. It flushes the
 // earlier lines before it waits.
 func nextLine(ctx context.Context, stream Stream, lines *lineWriter) (api.Event, error) {
-	if polled, ok := stream.(polledStream); ok {
-		if ev, queued := polled.Poll(); queued {
-			return ev, nil
-		}
+	if ev, queued := stream.Poll(); queued {
+		return ev, nil
 	}
 	if err := lines.flush(); err != nil {
 		return api.Event{}, err

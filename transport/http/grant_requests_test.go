@@ -43,6 +43,7 @@ func (w *fixture) withToken(t *testing.T, token, request string) string {
 
 // fedEvents accepts every event. Its stream yields what is sent on lines, whatever the grant.
 type fedEvents struct {
+	apitest.IdleStream
 	lines chan api.Event
 	limit atomic.Pointer[access.Permissions]
 }
@@ -50,7 +51,6 @@ type fedEvents struct {
 func (*fedEvents) Publish(context.Context, api.Publish) error                     { return nil }
 func (s *fedEvents) Subscribe(context.Context, []string) (floehttp.Stream, error) { return s, nil }
 func (s *fedEvents) Limit(p *access.Permissions)                                  { s.limit.Store(p) }
-func (*fedEvents) Close()                                                         {}
 
 func (s *fedEvents) Follow(context.Context, []string, *access.Permissions) (floehttp.PatternStream, error) {
 	return s, nil

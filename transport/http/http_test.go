@@ -185,7 +185,10 @@ func TestCrossOriginRequestIsRejected(t *testing.T) {
 }
 
 // fakeStream returns the given lines and then an error.
-type fakeStream struct{ all []api.Event }
+type fakeStream struct {
+	apitest.IdleStream
+	all []api.Event
+}
 
 func (l *fakeStream) Next(ctx context.Context) (api.Event, error) {
 	if len(l.all) == 0 {
@@ -195,7 +198,6 @@ func (l *fakeStream) Next(ctx context.Context) (api.Event, error) {
 	l.all = l.all[1:]
 	return ev, nil
 }
-func (l *fakeStream) Close() {}
 
 type events struct{ published []api.Publish }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/virtual"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
@@ -38,12 +39,12 @@ func (l laterStanding) Changed() <-chan struct{} {
 
 // queuedEvents is a stream with a backlog, which takes a second per event to send.
 type queuedEvents struct {
+	apitest.IdleStream
 	floehttp.Events
 	left int
 }
 
 func (s *queuedEvents) Subscribe(context.Context, []string) (floehttp.Stream, error) { return s, nil }
-func (*queuedEvents) Close()                                                         {}
 
 func (s *queuedEvents) Poll() (api.Event, bool) {
 	if s.left == 0 {
@@ -52,11 +53,6 @@ func (s *queuedEvents) Poll() (api.Event, bool) {
 	s.left--
 	time.Sleep(time.Second)
 	return api.Event{Received: &api.Received{Topic: "A"}}, true
-}
-
-func (*queuedEvents) Next(ctx context.Context) (api.Event, error) {
-	<-ctx.Done()
-	return api.Event{}, ctx.Err()
 }
 
 func TestStreamsEndWhenTheirNodeIsRemoved(t *testing.T) {

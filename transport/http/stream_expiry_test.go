@@ -8,16 +8,19 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/virtual"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 )
 
 // ticker is a stream with one event per second.
-type ticker struct{ floehttp.Events }
+type ticker struct {
+	floehttp.Events
+	apitest.IdleStream
+}
 
 func (s ticker) Subscribe(context.Context, []string) (floehttp.Stream, error) { return s, nil }
-func (ticker) Close()                                                         {}
 
 func (ticker) Next(ctx context.Context) (api.Event, error) {
 	time.Sleep(time.Second)

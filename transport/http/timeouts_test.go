@@ -94,7 +94,10 @@ func (s *timedServer) wantOpen(after time.Duration, open int) {
 }
 
 // endless is an event stream that never ends.
-type endless struct{ closed atomic.Bool }
+type endless struct {
+	apitest.IdleStream
+	closed atomic.Bool
+}
 
 func (e *endless) Publish(context.Context, api.Publish) error { return nil }
 func (e *endless) Subscribe(context.Context, []string) (floehttp.Stream, error) {

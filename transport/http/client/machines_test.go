@@ -330,6 +330,8 @@ func (e eventsAPI) Subscribe(ctx context.Context, topics []string) (floehttp.Str
 // subscriberAPI implements http.Stream.
 type subscriberAPI struct{ *native.Subscriber }
 
+func (subscriberAPI) Poll() (api.Event, bool) { return api.Event{}, false }
+
 func (s subscriberAPI) Next(ctx context.Context) (api.Event, error) {
 	line, err := s.Subscriber.Next(ctx)
 	ev := api.Event{Missed: line.Missed, Gap: line.Gap}

@@ -9,7 +9,6 @@ import (
 	"floe/fsm"
 	"floe/transport/certs"
 	"floe/transport/delivery"
-	"floe/transport/http/api"
 	"floe/transport/ice"
 	iceserver "floe/transport/ice/server"
 	"floe/transport/native"
@@ -35,12 +34,6 @@ var (
 	_ interface{ NotSent() bool }     = (*wire.NotSentError)(nil)
 	_ interface{ NotNow() bool }      = (*wire.NotNowError)(nil)
 	_ interface{ Answers() bool }     = (*wire.UnwelcomeError)(nil)
-
-	// Event streams whose queued lines are written together.
-	_ = []interface{ Poll() (api.Event, bool) }{stream{}, patternStream{}}
-
-	// Event streams that can end after their backlog.
-	_ = []interface{ Stop() uint64 }{stream{}, patternStream{}}
 
 	// Half-closed connections.
 	_ interface{ CloseWrite() error } = (*certs.Conn)(nil)
