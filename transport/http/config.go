@@ -21,13 +21,17 @@ import (
 	"floe/transport/standing"
 )
 
-// Group gives access to the replicated state. *cluster.Node implements it.
+// Group gives access to the replicated state, and keeps the audit log of its changes.
 type Group interface {
 	View() *fsm.View
 	// Changed returns a channel that is closed when the View next changes.
 	Changed() <-chan struct{}
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 	Read(ctx context.Context) (*fsm.View, error)
+	// ProposeEach proposes ops in order; see [cluster.Node.ProposeEach].
+	ProposeEach(ctx context.Context, ops []fsm.Op, from string) ([]fsm.Result, []error)
+	// RecordFailure logs a change that failed before it was proposed. The Group logs its proposals by itself.
+	RecordFailure(op fsm.Op, from string, begun time.Time, err error)
 }
 
 // Nodes gives access to membership. Members, Status, Ready and ContactAge must return promptly, even without a leader.
@@ -100,6 +104,7 @@ type Clusters interface {
 // Figures provides event delivery stats for each receiver. *delivery.Hub implements it.
 type Figures interface {
 	Stats() delivery.Stats
+	TopicStats(topics.ID) delivery.TopicStats
 }
 
 // Settings are the values that can be changed while the node runs.

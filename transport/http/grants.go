@@ -124,8 +124,8 @@ func (s *grantService) wideningRefusal(ctx context.Context, r *http.Request, v *
 
 	t, err := s.planner.try(ctx, v, op)
 	if err != nil { // a proposal could remove a grant that is set meanwhile, and that nothing has judged
-		if audit, ok := s.replica.Group.(auditor); ok && !queryOf(r).flag("check") {
-			audit.RecordFailure(op, source(r), time.Now(), err)
+		if !queryOf(r).flag("check") {
+			s.replica.RecordFailure(op, source(r), time.Now(), err)
 		}
 		return "", err
 	}

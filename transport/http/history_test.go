@@ -392,6 +392,10 @@ func (natives) ByTopic() map[topics.ID]delivery.Counts {
 // lossyFigures reports one subscriber that has dropped events.
 type lossyFigures struct{ topic topics.ID }
 
+func (f lossyFigures) TopicStats(id topics.ID) delivery.TopicStats {
+	return fixedStats(f.Stats()).TopicStats(id)
+}
+
 func (f lossyFigures) Stats() delivery.Stats {
 	counts := delivery.Counts{Offered: 5, Delivered: 1, Queued: 1}
 	counts.Dropped[delivery.QueueFull] = 3

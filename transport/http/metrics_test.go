@@ -119,6 +119,15 @@ type fixedStats delivery.Stats
 
 func (c fixedStats) Stats() delivery.Stats { return delivery.Stats(c) }
 
+func (c fixedStats) TopicStats(id topics.ID) delivery.TopicStats {
+	for _, t := range c.Topics {
+		if t.ID == id {
+			return t
+		}
+	}
+	return delivery.TopicStats{}
+}
+
 func TestSubscriberListIncludesDeliveryStats(t *testing.T) {
 	failed := time.Date(2026, 1, 2, 3, 4, 5, 0, time.FixedZone("", 3600))
 	stats := delivery.Stats{Topics: []delivery.TopicStats{{

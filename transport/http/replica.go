@@ -198,18 +198,13 @@ func (p *replica) readAll(ctx context.Context) (*fsm.View, error) {
 	return v, err
 }
 
-// auditor is a [Group] that logs its proposals, and can also log a change that failed before it was proposed.
-type auditor interface {
-	RecordFailure(op fsm.Op, from string, begun time.Time, err error)
-}
-
 // changeFrom is change for proposals that start with op. It logs a failure that the group has not seen, other than the
 // denial of a grant, which has its own line.
 func (p *replica) changeFrom(ctx context.Context, op fsm.Op, from string, submit func(context.Context) error) (bool, error) {
 	begun := time.Now()
 	submitted, err := p.change(ctx, op, submit)
-	if audit, ok := p.Group.(auditor); ok && !submitted && !errors.As(err, new(*access.Denial)) {
-		audit.RecordFailure(op, from, begun, err)
+	if !submitted && !errors.As(err, new(*access.Denial)) {
+		p.RecordFailure(op, from, begun, err)
 	}
 	return submitted, err
 }
@@ -240,21 +235,11 @@ func noteProposed(ctx context.Context, result fsm.Result) {
 	}
 }
 
-// sequencer is a [Group] that has the method ProposeEach of a cluster.Node.
-type sequencer interface {
-	ProposeEach(ctx context.Context, ops []fsm.Op, from string) ([]fsm.Result, []error)
-}
-
 // proposeEach submits ops in order until one fails, and returns the outcomes of the first few, at least one if there are
 // any. The other ops have no effect.
 func (p *replica) proposeEach(ctx context.Context, r *http.Request, ops []fsm.Op) ([]fsm.Result, []error) {
 	if len(ops) == 0 {
 		return nil, nil
-	}
-	group, ok := p.Group.(sequencer)
-	if !ok {
-		result, err := p.propose(ctx, r, ops[0])
-		return []fsm.Result{result}, []error{err}
 	}
 	var results []fsm.Result
 	var errs []error
@@ -263,7 +248,7 @@ func (p *replica) proposeEach(ctx context.Context, r *http.Request, ops []fsm.Op
 		for permitted < len(ops) && v.Permits(permissionsIn(ctx), ops[permitted]) == nil {
 			permitted++
 		}
-		results, errs = group.ProposeEach(ctx, ops[:permitted], source(r))
+		results, errs = p.Group.ProposeEach(ctx, ops[:permitted], source(r))
 		return errs[0]
 	})
 	if !submitted {

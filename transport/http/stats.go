@@ -12,28 +12,15 @@ import (
 // statsLookup returns this node's delivery stats for a topic. It is nil if the node has no stats.
 type statsLookup func(topics.ID) delivery.TopicStats
 
-// topicStatser is implemented by a [Figures] that can return the stats of a single topic.
-type topicStatser interface {
-	TopicStats(topics.ID) delivery.TopicStats
-}
-
-var _ topicStatser = (*delivery.Hub)(nil)
-
-// newStatsLookup returns a lookup for one request. It reads each topic's stats at most once, on demand if possible.
+// newStatsLookup returns a lookup for one request. It reads each topic's stats at most once, on demand.
 func newStatsLookup(figures Figures) statsLookup {
 	if figures == nil {
 		return nil
 	}
 	by := map[topics.ID]delivery.TopicStats{}
-	one, lazy := figures.(topicStatser)
-	if !lazy {
-		for _, t := range figures.Stats().Topics {
-			by[t.ID] = t
-		}
-	}
 	return func(id topics.ID) delivery.TopicStats {
-		if _, known := by[id]; lazy && !known {
-			by[id] = one.TopicStats(id)
+		if _, known := by[id]; !known {
+			by[id] = figures.TopicStats(id)
 		}
 		return by[id]
 	}

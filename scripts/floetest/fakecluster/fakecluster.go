@@ -83,6 +83,15 @@ func (c *Cluster) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Resu
 	return c.commit(fsm.Command{Op: op, Authority: c.View().AuthorityIn(ctx)})
 }
 
+// ProposeEach proposes only the first of ops, as a real cluster may.
+func (c *Cluster) ProposeEach(ctx context.Context, ops []fsm.Op, from string) ([]fsm.Result, []error) {
+	result, err := c.Propose(ctx, ops[0], from)
+	return []fsm.Result{result}, []error{err}
+}
+
+// RecordFailure does nothing, because there is no audit log.
+func (*Cluster) RecordFailure(fsm.Op, string, time.Time, error) {}
+
 // Commit applies op as if another node had proposed it: it is neither recorded nor affected by Fail and Intercept.
 func (c *Cluster) Commit(op fsm.Op) (fsm.Result, error) { return c.commit(fsm.Command{Op: op}) }
 

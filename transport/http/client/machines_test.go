@@ -19,6 +19,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/cluster/wake"
+	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
@@ -158,7 +159,7 @@ func (m *machine) serve() {
 	hub.Tap(events)
 	m.site.running.Go(func() { events.Run(p.ctx) })
 	p.events.Store(events)
-	p.server = floehttp.New(floehttp.Config{Group: n, Nodes: nodesAPI{node: n}, Events: eventsAPI{m, events},
+	p.server = floehttp.New(floehttp.Config{Group: unaudited{n}, Nodes: nodesAPI{node: n}, Events: eventsAPI{m, events},
 		EventTraces: hub, Peers: n, Standing: m})
 	p.starting.Attach(p.server)
 	p.starting.Release()
@@ -290,6 +291,11 @@ func (s *peerStream) WriteFrame(parts ...[]byte) error {
 
 func (s *peerStream) Flush() error { return nil }
 func (s *peerStream) Abort()       { s.abort() }
+
+// unaudited implements http.Group without an audit log.
+type unaudited struct{ *cluster.Node }
+
+func (unaudited) RecordFailure(fsm.Op, string, time.Time, error) {}
 
 // nodesAPI implements the part of http.Nodes that the drawn calls need.
 type nodesAPI struct {

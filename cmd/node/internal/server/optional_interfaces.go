@@ -3,10 +3,8 @@ package server
 import (
 	"context"
 	"crypto/tls"
-	"time"
 
 	"floe/cluster"
-	"floe/fsm"
 	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/ice"
@@ -43,8 +41,4 @@ var (
 	// The protocol adapters.
 	_ delivery.Sink        = (*native.Native)(nil)
 	_ iceserver.Replicated = (*ice.Face)(nil)
-	_ interface {
-		ProposeEach(context.Context, []fsm.Op, string) ([]fsm.Result, []error)
-		RecordFailure(fsm.Op, string, time.Time, error)
-	} = audited{}
 )
