@@ -57,7 +57,7 @@ func anonymousContext(t *testing.T) context.Context {
 }
 
 // allEndpoints returns the endpoint table.
-func allEndpoints() []endpoint { return New(Config{}).router.endpoints }
+func allEndpoints() []endpoint { return NewComplete(Config{}).router.endpoints }
 
 func TestEveryEndpointHasRoleIDAndSummary(t *testing.T) {
 	ids := map[string]bool{"": true}
@@ -70,7 +70,7 @@ func TestEveryEndpointHasRoleIDAndSummary(t *testing.T) {
 		}
 		ids[e.id] = true
 	}
-	s := New(Config{Group: readOnlyGroup()})
+	s := NewComplete(Config{Group: readOnlyGroup()})
 	if code := statusOf(s.router.serving(&endpoint{handler: raw(healthz, textType)}), "GET /v1/new", ""); code != http.StatusUnauthorized {
 		t.Errorf("status of an endpoint without a role = %d, want 401", code)
 	}
@@ -88,7 +88,7 @@ func authenticatedHandler(config Config) http.Handler {
 	add("old", fsm.RoleCluster, 1)
 	add("join", "", time.Now().Add(time.Hour).UnixNano())
 	config.Group, config.Nodes = readOnlyGroup(tokens...), stubNodes{}
-	return New(config).Handler()
+	return NewComplete(config).Handler()
 }
 
 func statusOf(h http.Handler, pattern, secret string, with ...func(*http.Request)) int {
@@ -139,8 +139,8 @@ func TestEveryEndpointEnforcesItsRole(t *testing.T) {
 
 func TestAuthenticationIsOffWithoutTokensOrTLS(t *testing.T) {
 	g := readOnlyGroup(fsm.Token{Name: "join", Hash: fsm.HashToken("x"), Ends: 1})
-	open := New(Config{Group: g, Nodes: stubNodes{}}).Handler()
-	overTLS := New(Config{Group: g, Nodes: stubNodes{}, TLS: &tls.Config{}}).Handler()
+	open := NewComplete(Config{Group: g, Nodes: stubNodes{}}).Handler()
+	overTLS := NewComplete(Config{Group: g, Nodes: stubNodes{}, TLS: &tls.Config{}}).Handler()
 	for _, e := range allEndpoints() {
 		p := e.pattern
 		if code := statusOf(open, p, ""); code == http.StatusUnauthorized || code == http.StatusForbidden {
@@ -217,10 +217,10 @@ func TestAuditLineNamesCallerActionAndOutcome(t *testing.T) {
 		"POST /v1/remove":   {`{"id":"n9","force":true}`, `remove node \"n9\" by force`, `refused reason="node n9 is not in the cluster"`},
 		"POST /v1/transfer": {`{"id":"n2"}`, `transfer leadership to \"n2\"`, "done"},
 		"POST /v1/drain":    {`{"undo":true}`, `return the node to service`, "done"},
-		"POST /v1/settings": {`{"name":"log-level","value":"debug"}`, `set \"log-level\" to \"debug\"`, `failed reason="this node has no settings to change"`},
+		"POST /v1/settings": {`{"name":"log-level","value":"debug"}`, `set \"log-level\" to \"debug\"`, `refused reason="no such setting"`},
 		"POST /v1/keys":     {`{"do":"add","key":"YSBzZWNyZXQ="}`, `add the gossip key ` + cluster.KeyID([]byte("a secret")), "done"},
 
-		"DELETE /v1/clients": {``, `disconnect \"n1/nats-2\"`, `failed reason="this node does not list clients"`},
+		"DELETE /v1/clients": {``, `disconnect \"n1/nats-2\"`, `failed reason="the fake node lacks this part"`},
 
 		"POST /v1/failed/replay": {``, `replay failed events of topic \"a\" on node \"n2\"`, `failed reason="read-only test group"`},
 		"DELETE /v1/failed":      {``, `discard failed events of topic \"a\" on node \"n2\"`, `failed reason="read-only test group"`},
@@ -237,7 +237,7 @@ func TestAuditLineNamesCallerActionAndOutcome(t *testing.T) {
 		var log strings.Builder
 		var from string
 		g := readOnlyGroup(fsm.Token{Name: "ada", Role: fsm.RoleCluster, Hash: fsm.HashToken("secret of ada")})
-		h := New(Config{Group: g, Nodes: rejectingNodes{from: &from}, Audit: hclog.New(&hclog.LoggerOptions{Output: &log})}).Handler()
+		h := NewComplete(Config{Group: g, Nodes: rejectingNodes{from: &from}, Audit: hclog.New(&hclog.LoggerOptions{Output: &log})}).Handler()
 		method, path, _ := strings.Cut(pattern, " ")
 		if strings.HasPrefix(path, "/v1/failed") {
 			path += "?node=n2&topic=a&id=x&to=1"
@@ -272,7 +272,7 @@ func TestCertificateThatExpiredAfterHandshakeIsRejected(t *testing.T) {
 
 func TestJoiningNodeServesOnlyWhatConcernsItself(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		h := New(Config{Group: readOnlyGroup(), Nodes: stubNodes{}, Standing: standing.Fixed{Phase: standing.Joining}}).Handler()
+		h := NewComplete(Config{Group: readOnlyGroup(), Nodes: stubNodes{}, Standing: standing.Fixed{Phase: standing.Joining}}).Handler()
 		for _, e := range allEndpoints() {
 			served := e.role == public || strings.HasPrefix(e.pattern, "GET /debug/") ||
 				slices.Contains([]string{"status", "members", "join", "drain", "listSettings", "changeSetting"}, e.id)

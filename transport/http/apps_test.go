@@ -17,9 +17,15 @@ type avoidedEndpoints map[string]string
 
 func (e avoidedEndpoints) PassedOver(endpoint string) string { return e[endpoint] }
 
+// fixedApps is an Apps with a constant list.
+type fixedApps []api.App
+
+func (a fixedApps) Apps(context.Context) []api.App { return a }
+
 func TestAppRelayAndMessageTraceEndpoints(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) {
 		c.Natives, c.Endpoints = natives{}, avoidedEndpoints{"a:1": "it can't be reached", "e:1": "its queue was full a moment ago"}
+		c.Apps = fixedApps{{Name: "s:1", Address: "s:2", Node: "n1", VersionAcked: 3}}
 	})
 	w.group.Must(fsm.CreateTopic{Name: "alarms"})
 	status, _, _ := w.Do(t, "POST", "/v1/routes", "newrt|start\nmse|1000|-1|a:1,b:1;topic:alarms;topic:none\nmse|1001|-1|%meid\nmse|1002|-1|topic:none;topic:nosuch\nmse|1003|-1|topic:alarms\nnewrt|end|4\nmeid_map|start\nmme_ar|e:1|g\nmeid_map|end|1")

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/scripts/floetest/apitest"
+	"floe/scripts/floetest/fakenode"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
 	floehttp "floe/transport/http"
@@ -98,7 +99,7 @@ func TestMissingFieldIsRejectedAndNamed(t *testing.T) {
 // A request with an oversized header gets a 431, is disconnected, and counts as bad input.
 func TestOversizedHeaderIsRejected(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := floehttp.New(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
+		s := fakenode.NewServer(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
 		address, stop := listen(t, s)
 		c := memnet.Dial(t, address)
 		defer c.Close()

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/scripts/floetest/apitest"
+	"floe/scripts/floetest/fakenode"
 	"floe/scripts/floetest/memnet"
 	floehttp "floe/transport/http"
 )
@@ -18,7 +19,7 @@ import (
 // Only connections that send data but no valid request count as bad input.
 func TestBadInputIsCounted(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := floehttp.New(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
+		s := fakenode.NewServer(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
 		address, stop := listen(t, s)
 
 		web := memnet.HTTPClient(t)
@@ -52,7 +53,7 @@ func TestBadInputIsCounted(t *testing.T) {
 // its request in pieces must not be mistaken for one.
 func TestNonHTTPClientIsDisconnectedImmediately(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := floehttp.New(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
+		s := fakenode.NewServer(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
 		address, stop := listen(t, s)
 		for _, tt := range []struct {
 			parts []string
@@ -95,7 +96,7 @@ func TestLogGivesReasonForClosedConnection(t *testing.T) {
 			if c.tls {
 				config.TLS = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, errors.New("none") }}
 			}
-			s := floehttp.New(config)
+			s := fakenode.NewServer(config)
 			address, stop := listen(t, s)
 			nc := memnet.Dial(t, address)
 			if c.tls {

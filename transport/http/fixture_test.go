@@ -10,11 +10,14 @@ import (
 	"time"
 
 	"floe/scripts/floetest/apitest"
+	"floe/scripts/floetest/fakenode"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 )
+
+func init() { floehttp.NewComplete = fakenode.NewServer }
 
 // nodes is a single-node cluster that records membership requests.
 type nodes struct {
@@ -54,6 +57,9 @@ func (n *nodes) Drain(_ context.Context, undo bool, _ string) error {
 	return n.note("drain" + map[bool]string{true: " undo"}[undo])
 }
 
+// idleFigures are the JSON fields of a receiver that has not been offered an event.
+const idleFigures = `,"state":"idle","offered":0,"delivered":0,"dropped":{},"queued":0,"queued_bytes":0,"oldest_seconds":0`
+
 // fixture is a server with its fakes.
 type fixture struct {
 	apitest.Client
@@ -65,11 +71,11 @@ type fixture struct {
 func newFixture(t *testing.T, change ...func(*floehttp.Config)) *fixture {
 	t.Helper()
 	w := &fixture{group: apitest.NewGroup(), nodes: &nodes{}}
-	config := floehttp.Config{Group: w.group, Nodes: w.nodes, Clusters: apitest.RemoteCluster{}}
+	config := floehttp.Config{Group: w.group, Nodes: w.nodes}
 	for _, f := range change {
 		f(&config)
 	}
-	w.server = floehttp.New(config)
+	w.server = fakenode.NewServer(config)
 	w.Handler = w.server.Handler()
 	return w
 }

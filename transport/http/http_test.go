@@ -112,7 +112,7 @@ func TestGraphAndMembershipEndpoints(t *testing.T) {
 		{"GET", "/v1/events", nil, 400, "bad_request"},
 		{"GET", "/v1/events?topic=A", nil, 501, "later_version"},
 		{"GET", "/v1/settings", nil, 200, `[]`},
-		{"POST", "/v1/settings", api.Setting{Name: "log-level", Value: "debug"}, 501, "later_version"},
+		{"POST", "/v1/settings", api.Setting{Name: "log-level", Value: "debug"}, 400, "bad_request"},
 		{"GET", "/v1/nothing", nil, 404, "not_found"},
 		{"PUT", "/v1/topics", nil, 405, "method_not_allowed"},
 	})
@@ -127,7 +127,8 @@ func TestSubscribersAreListedAndRemoved(t *testing.T) {
 		fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{
 			Identity: topics.Identity{Name: "s/1", Category: "cat"}, QoS: []topics.Setting{{Key: "retryCount", Value: "2"}}}})
 	status, body, _ := w.Do(t, "GET", "/v1/subscribers?topic=A", nil)
-	want := `[{"topic":"A","identity":"cat/s\\/1","link":false,"qos":{"retryCount":"2"},"serial":4},{"topic":"A","identity":"IceStorm/topic.B","link":true,"serial":3}]`
+	want := `[{"topic":"A","identity":"cat/s\\/1","link":false,"qos":{"retryCount":"2"},"serial":4` + idleFigures +
+		`},{"topic":"A","identity":"IceStorm/topic.B","link":true,"serial":3}]`
 	if status != 200 || body != want {
 		t.Errorf("got %d %s, want %s", status, body, want)
 	}

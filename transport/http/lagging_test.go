@@ -119,7 +119,7 @@ func laggingServer(t *testing.T, missed fsm.Op) (*Server, *lagging) {
 	if _, err := l.Commit(fsm.SetToken{Token: fsm.Token{Name: "old", Role: fsm.RoleCluster, Hash: fsm.HashToken("old")}}); err != nil {
 		t.Fatal(err)
 	}
-	return New(Config{
+	return NewComplete(Config{
 		Group: l, Nodes: l, Standing: laggingStanding{l}, Clusters: anyCluster{},
 		Behind:         func(_ context.Context, index uint64) []string { return []string{"n2", fmt.Sprint(index)} },
 		OldManager:     func(*derive.Facts, []string) (none OldManager, _ error) { return none, nil },

@@ -11,6 +11,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
+	"floe/scripts/floetest/fakenode"
 	"floe/topics"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
@@ -28,7 +29,7 @@ func chain(n int) http.Handler {
 		hub.Topic(name)
 	}
 	events := nativePublisher{native: native.New(native.Config{Group: g, Hub: hub})}
-	return floehttp.New(floehttp.Config{Group: g, Nodes: &nodes{}, Figures: hub, Events: events}).Handler()
+	return fakenode.NewServer(floehttp.Config{Group: g, Nodes: &nodes{}, Figures: hub, Events: events}).Handler()
 }
 
 // nativePublisher publishes as a node does. It cannot subscribe.

@@ -50,11 +50,11 @@ func TestUnlinkPrefersTopicOverMessageTypeOfSameName(t *testing.T) {
 			t.Fatalf("%+v: %d %s", req, status, body)
 		}
 	}
-	links(`[{"from":"A","to":"rmr:7","cost":0,"remote":"rmr"},{"from":"A","to":"rmr:7","cost":0}]`)
+	links(`[{"from":"A","to":"rmr:7","cost":0,"remote":"rmr"` + idleFigures + `},{"from":"A","to":"rmr:7","cost":0}]`)
 	if status, body, _ := w.Do(t, "DELETE", "/v1/links?from=A&to=rmr:7", nil); status != 200 {
 		t.Errorf("unlink: %d %s", status, body)
 	}
-	links(`[{"from":"A","to":"rmr:7","cost":0,"remote":"rmr"}]`)
+	links(`[{"from":"A","to":"rmr:7","cost":0,"remote":"rmr"` + idleFigures + `}]`)
 }
 
 func TestBatchCreatesTopicsUntilOneFails(t *testing.T) {

@@ -208,7 +208,6 @@ func TestLiveTraceRejectsInvalidRequests(t *testing.T) {
 		for path, want := range map[string]api.Kind{
 			"topic/next": api.BadRequest, "topic/next?topic=Newz": api.NoSuchTopic, "topic/next?topic=News&count=0": api.BadRequest, "topic/next?topic=News&count=1001": api.BadRequest,
 			"topic/next?topic=News&for=2h": api.BadRequest, "topic/next?topic=News&for=x": api.BadRequest, "message/next?mtype=x": api.BadRequest, "message/next?subid=x": api.BadRequest,
-			"message/next": api.NotBuilt,
 		} {
 			status, body, _ := w.Do(t, "GET", "/v1/trace/"+path, nil)
 			if apitest.Kind(body) != want || want == api.NoSuchTopic && !strings.Contains(body, `did you mean \"News\"?`) {

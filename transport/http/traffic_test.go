@@ -84,10 +84,14 @@ func TestTopicFiguresAddQuietTopicsOnlyIfTheyHaveABacklog(t *testing.T) {
 			Published: uint64(100 - 10*i), Receivers: []delivery.ReceiverStats{{Counts: delivery.Counts{Offered: queued, Queued: queued}}}})
 	}
 	var got []string
-	for _, topic := range floehttp.TopicFigures(w.group.View(), stats, nil, 2) {
+	for _, topic := range floehttp.TopicFigures(w.group.View(), stats, noNatives{}, 2) {
 		got = append(got, topic.Name)
 	}
 	if diff := cmp.Diff([]string{"t0", "t1", "t3", "t4"}, got); diff != "" {
 		t.Error(diff)
 	}
 }
+
+type noNatives struct{ floehttp.Natives }
+
+func (noNatives) ByTopic() map[topics.ID]delivery.Counts { return nil }

@@ -72,7 +72,7 @@ func (troubledNodes) Status(context.Context) api.Status {
 }
 
 func TestStatusUnderAGrantNamesNoTopic(t *testing.T) {
-	s := New(Config{Group: readerGroup(t), Nodes: troubledNodes{}})
+	s := NewComplete(Config{Group: readerGroup(t), Nodes: troubledNodes{}})
 	var got api.Status
 	if err := json.Unmarshal([]byte(bodyFor(s, "team", "/v1/status")), &got); err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func TestStatusUnderAGrantNamesNoTopic(t *testing.T) {
 // formerMember returns the server of a removed node, which cannot know whether the token "root" still exists.
 func formerMember(t *testing.T) *Server {
 	removed := standing.Fixed{Phase: standing.Former, Node: "n1", Cause: errors.New("node n1 was removed")}
-	return New(Config{Group: rootGroup(t), Nodes: troubledNodes{}, Standing: removed})
+	return NewComplete(Config{Group: rootGroup(t), Nodes: troubledNodes{}, Standing: removed})
 }
 
 func TestFormerMemberServesOnlyRequestsAboutItself(t *testing.T) {
@@ -139,7 +139,7 @@ func TestFormerMemberShowsItsFailedEventsOnlyOnItsMachine(t *testing.T) {
 }
 
 func TestFormerMemberWithoutAuthenticationServesItsLastState(t *testing.T) {
-	s := New(Config{Group: rootGroup(t, fsm.DropToken{Name: "root"}), Nodes: troubledNodes{}, Standing: standing.Fixed{Phase: standing.Former}})
+	s := NewComplete(Config{Group: rootGroup(t, fsm.DropToken{Name: "root"}), Nodes: troubledNodes{}, Standing: standing.Fixed{Phase: standing.Former}})
 	for _, path := range []string{"/v1/topics?stale=1", "/v1/failed?stale=1", "/v1/traffic", "/v1/status"} {
 		got := responseFor(s.Handler(), "", requestFrom(t, "192.0.2.1:1", path))
 		if got.Code != http.StatusOK || strings.Contains(got.Body.String(), "on its machine") {
@@ -185,7 +185,7 @@ func TestMetricsUnderAGrantNameOnlyVisibleTopics(t *testing.T) {
 	if families, _ := (visibleMetrics{registry, readerGroup(t).View().Grants.Of("token:team")}).Gather(); len(families) != 2 {
 		t.Errorf("%d families, want no empty ones", len(families))
 	}
-	s := New(Config{Group: readerGroup(t), Nodes: stubNodes{}, Collectors: gauges})
+	s := NewComplete(Config{Group: readerGroup(t), Nodes: stubNodes{}, Collectors: gauges})
 	for _, token := range []string{"root", "team"} {
 		got := bodyFor(s, token, "/metrics")
 		if !strings.Contains(got, "shown{") || !strings.Contains(got, "other{") || strings.Contains(got, "secret") != (token == "root") {
@@ -221,7 +221,7 @@ func TestMetricsNameTopicsOnlyToScrapersThatMaySeeThem(t *testing.T) {
 		{"outdated member", Config{Group: withoutGrants, Standing: standing.Fixed{Phase: standing.Outdated}}, "root", none, none},
 	} {
 		test.config.Nodes, test.config.Collectors = stubNodes{}, []prometheus.Collector{events}
-		s := New(test.config)
+		s := NewComplete(test.config)
 		named := func(listener http.Handler) (topics []string) {
 			body := responseFor(listener, test.token, httptest.NewRequest("GET", "/metrics", nil)).Body.String()
 			for _, match := range regexp.MustCompile(`events\{topic="(.*)"\}`).FindAllStringSubmatch(body, -1) {
@@ -254,7 +254,7 @@ func TestScrapeOfTheAPIListenerFailsWithAnInvalidToken(t *testing.T) {
 		{"former member", Config{Group: rootGroup(t), Standing: standing.Fixed{Phase: standing.Former}}, "newer", 200},
 	} {
 		test.config.Nodes = stubNodes{}
-		got := responseFor(New(test.config).Handler(), test.token, httptest.NewRequest("GET", "/metrics", nil))
+		got := responseFor(NewComplete(test.config).Handler(), test.token, httptest.NewRequest("GET", "/metrics", nil))
 		if got.Code != test.want {
 			t.Errorf("%s: status %d, want %d", test.name, got.Code, test.want)
 		}
@@ -284,7 +284,7 @@ func TestHiddenSeriesThatAlertsReadRemainWithoutNames(t *testing.T) {
 		waits.WithLabelValues(g.topic, g.name).Set(g.wait)
 		workers.WithLabelValues(g.topic, g.name).Set(g.workers)
 	}
-	s := New(Config{Group: readerGroup(t), Nodes: stubNodes{}, Collectors: []prometheus.Collector{states, ages, links, waits, workers}})
+	s := NewComplete(Config{Group: readerGroup(t), Nodes: stubNodes{}, Collectors: []prometheus.Collector{states, ages, links, waits, workers}})
 
 	var got []string
 	for line := range strings.SplitSeq(bodyFor(s, "team", "/metrics"), "\n") {
@@ -309,7 +309,7 @@ func TestHiddenSeriesThatAlertsReadRemainWithoutNames(t *testing.T) {
 }
 
 func TestTLSAloneTurnsAuthenticationOn(t *testing.T) {
-	s := New(Config{Group: readOnlyGroup(), Nodes: stubNodes{}, TLS: new(tls.Config)})
+	s := NewComplete(Config{Group: readOnlyGroup(), Nodes: stubNodes{}, TLS: new(tls.Config)})
 	if got := bodyFor(s, "", "/v1/topics"); !strings.Contains(got, "or a certificate") {
 		t.Error(got)
 	}
@@ -336,7 +336,7 @@ func TestTopicDestroyedDuringATraceHasNoLinksThatAGrantHides(t *testing.T) {
 
 func TestCheckForPlaintextIsNoErrorAndRevealsTheMetricsListenerOfANodeWithTLS(t *testing.T) {
 	for want, config := range map[string]*tls.Config{"": nil, "true": {}} {
-		s := New(Config{Group: rootGroup(t), Nodes: stubNodes{}, TLS: config})
+		s := NewComplete(Config{Group: rootGroup(t), Nodes: stubNodes{}, TLS: config})
 		for listener, want := range map[*http.Server]string{s.servers.api: "", s.servers.health: want} {
 			got := responseFor(listener.Handler, "", httptest.NewRequest("GET", "http://localhost/v1/", nil))
 			if got.Code != http.StatusNotFound || got.Header().Get("Floe-TLS") != want {

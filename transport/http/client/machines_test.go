@@ -20,6 +20,7 @@ import (
 	"floe/cluster/clustertest"
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/scripts/floetest/fakenode"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
@@ -159,7 +160,7 @@ func (m *machine) serve() {
 	hub.Tap(events)
 	m.site.running.Go(func() { events.Run(p.ctx) })
 	p.events.Store(events)
-	p.server = floehttp.New(floehttp.Config{Group: unaudited{n}, Nodes: nodesAPI{node: n}, Events: eventsAPI{m, events},
+	p.server = fakenode.NewServer(floehttp.Config{Group: unaudited{n}, Nodes: nodesAPI{node: n}, Events: eventsAPI{m, events},
 		EventTraces: hub, Peers: n, Standing: m})
 	p.starting.Attach(p.server)
 	p.starting.Release()

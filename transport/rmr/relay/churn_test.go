@@ -12,6 +12,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
+	"floe/scripts/floetest/fakenode"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
@@ -132,7 +133,7 @@ func (w *churn) settle() {
 
 func (w *churn) check() {
 	for _, c := range w.rics {
-		server := http.New(http.Config{Group: c, Apps: c})
+		server := fakenode.NewServer(http.Config{Group: c, Apps: c})
 		for _, p := range w.running {
 			if p.ric == c {
 				w.checkRoutes(p, apitest.Client{Handler: server.Handler()})

@@ -9,6 +9,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
+	"floe/scripts/floetest/fakenode"
 	"floe/topics/access"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
@@ -23,11 +24,11 @@ type fixture struct {
 func newFixture(t *testing.T, change ...func(*floehttp.Config)) *fixture {
 	t.Helper()
 	w := &fixture{group: apitest.NewGroup()}
-	config := floehttp.Config{Group: w.group, Clusters: apitest.RemoteCluster{}}
+	config := floehttp.Config{Group: w.group}
 	for _, f := range change {
 		f(&config)
 	}
-	w.Handler = floehttp.New(config).Handler()
+	w.Handler = fakenode.NewServer(config).Handler()
 	return w
 }
 

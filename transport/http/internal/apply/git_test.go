@@ -103,11 +103,8 @@ func (c *contactCounter) Ordinary(context.Context, topics.Remote) bool {
 }
 
 func TestReaderDiffsWhatItMayExportAndNothingElse(t *testing.T) {
-	contacts := &contactCounter{}
-	w := configured(t, func(c *floehttp.Config) {
-		contacts.Clusters = c.Clusters
-		c.Clusters = contacts
-	})
+	contacts := &contactCounter{Clusters: apitest.RemoteCluster{}}
+	w := configured(t, func(c *floehttp.Config) { c.Clusters = contacts })
 	undo := w.applyWith(t, apitest.Files("r", routeOut), "Floe-Undo", "ask").Undo
 	export := slices.DeleteFunc(w.export(t), func(f api.File) bool { return f.Name == "access.txt" })
 	change := apitest.Pruning(apitest.Files("m", oneMEID, "g", `create A N; link A east/X 3; link N east/X; link A west/X
