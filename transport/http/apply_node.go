@@ -54,7 +54,7 @@ func (n applyNode) LoadRoutes(ctx context.Context, u routing.Update, condition f
 func (n applyNode) Harm(ctx context.Context, before, after *fsm.View) api.Plan {
 	plans := *n.planner
 	if !n.caller().MayContact {
-		plans.clusters = nil
+		plans.noContact = true
 	}
 	return plans.harm(ctx, before, after, "")
 }

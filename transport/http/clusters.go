@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	"floe/fsm"
-	"floe/topics"
-	"floe/transport/federation"
 	"floe/transport/http/api"
 )
 
@@ -49,21 +47,14 @@ func (s *clusterService) add(ctx context.Context, r *http.Request, req api.Clust
 	return clusterValue(peer), nil
 }
 
-// clusterReplacer is implemented by a [Clusters] that can point links at the successor of a cluster.
-type clusterReplacer interface {
-	Replacement(ctx context.Context, successor fsm.Peer) (fsm.ReplaceCluster, error)
-}
-
-var _ clusterReplacer = (*federation.Federation)(nil)
-
 // addOp returns the op that registers a cluster, or with replace the successor of one.
 func (s *clusterService) addOp(ctx context.Context, peer fsm.Peer, replace bool) (fsm.Op, error) {
 	v := s.replica.View()
 	if old, known := v.Cluster(peer.Name); !known || old.ID == peer.ID || peer.ID == v.ClusterID {
 		return fsm.SetCluster{Cluster: peer}, nil
 	}
-	if replacer, ok := s.clusters.(clusterReplacer); ok && replace {
-		return replacer.Replacement(ctx, peer)
+	if replace {
+		return s.clusters.Replacement(ctx, peer)
 	}
 	return nil, &fsm.Refusal{Kind: fsm.ErrCluster, Name: peer.Name,
 		Detail: "if the addresses lead to its restored successor, add --replace"}
@@ -72,17 +63,4 @@ func (s *clusterService) addOp(ctx context.Context, peer fsm.Peer, replace bool)
 func clusterValue(p fsm.Peer) api.Cluster {
 	learned := slices.DeleteFunc(slices.Clone(p.Gateways), func(a string) bool { return slices.Contains(p.Addresses, a) })
 	return api.Cluster{Name: p.Name, ID: p.ID, Addresses: slices.Concat(p.Addresses, learned)}
-}
-
-// noClusters replaces a nil Config.Clusters.
-type noClusters struct{}
-
-var errNoFederation = errorf(api.NotBuilt, "this node does not support federation")
-
-func (noClusters) Discover(context.Context, string, []string) (fsm.Peer, error) {
-	return fsm.Peer{}, errNoFederation
-}
-
-func (noClusters) Topic(context.Context, string, string) (topics.Remote, error) {
-	return topics.Remote{}, errNoFederation
 }

@@ -15,6 +15,7 @@ import (
 	"floe/transport/certs"
 	"floe/transport/clients"
 	"floe/transport/delivery"
+	"floe/transport/federation"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
 	"floe/transport/internal/failed"
@@ -99,6 +100,21 @@ type Clusters interface {
 	Discover(ctx context.Context, name string, addresses []string) (fsm.Peer, error)
 	// Topic returns the link target for a topic of a registered cluster.
 	Topic(ctx context.Context, cluster, topic string) (topics.Remote, error)
+	// TopicOf is like Topic, for a cluster that need not be registered yet.
+	TopicOf(ctx context.Context, peer fsm.Peer, topic string) (topics.Remote, error)
+	// Replacement returns the op that points links at the successor of a cluster.
+	Replacement(ctx context.Context, successor fsm.Peer) (fsm.ReplaceCluster, error)
+	// Encryption reports, by cluster id, whether links are encrypted. It has its own short time limit.
+	Encryption(ctx context.Context) map[string]bool
+	// MessageSizeMax returns the message size limit of a cluster, or 0 if it is unknown.
+	MessageSizeMax(clusterID string) int
+	// Ordinary reports whether another cluster's topic is known not to be durable.
+	Ordinary(ctx context.Context, topic topics.Remote) bool
+	// Announce sends the changed lists of links to the other clusters at once, so that they list a link when its request
+	// returns. It has its own short time limit.
+	Announce(ctx context.Context)
+	// Announced returns the lists of links that the other clusters have sent.
+	Announced() []federation.Announcement
 }
 
 // Figures provides event delivery stats for each receiver. *delivery.Hub implements it.
@@ -120,7 +136,7 @@ type Peers interface {
 	Handle(method string, serve func(ctx context.Context, from string, body []byte) ([]byte, error))
 }
 
-// Config holds the dependencies of a [Server]. Group and Nodes are required. If Events, Clusters or Settings is nil,
+// Config holds the dependencies of a [Server]. Group, Nodes and Clusters are required. If Events or Settings is nil,
 // requests that need it fail.
 type Config struct {
 	Group    Group

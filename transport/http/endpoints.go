@@ -60,13 +60,12 @@ type services struct {
 }
 
 func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *services {
-	clusters := cmp.Or[Clusters](c.Clusters, noClusters{})
 	backlogs := cmp.Or[Backlogs](c.Backlogs, noBacklogs{})
 	routes := &routeService{replica: r, loader: routeload.New(r), apps: c.Apps, refuseReserved: c.RefuseReserved}
 	grants := &grantService{replica: r, tls: c.TLS != nil, principals: c.Principals, clients: c.Clients,
 		listCertificates: c.ListCertificates, memberCertificates: c.MemberCertificates}
 	incoming := newIncomingService(c, r)
-	plans := &planner{replica: r, backlogs: backlogs, clusters: clusters, incoming: incoming, clients: c.Clients,
+	plans := &planner{replica: r, backlogs: backlogs, clusters: c.Clusters, incoming: incoming, clients: c.Clients,
 		census: grants.census, tls: c.TLS != nil}
 	grants.planner = plans
 	events := &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, describe: c.Describe,
@@ -75,9 +74,9 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		planner: plans,
 		topics:  &topicService{replica: r, figures: c.Figures, planner: plans},
 		groups:  &groupService{replica: r, planner: plans, clients: c.Clients, workers: c.Workers},
-		links: &linkService{replica: r, clusters: clusters, figures: c.Figures, planner: plans, sizeMax: c.EventSizeMax,
+		links: &linkService{replica: r, clusters: c.Clusters, figures: c.Figures, planner: plans, sizeMax: c.EventSizeMax,
 			findIceTopic: c.FindIceTopic, warnOfIceLink: c.IceLinkWarning},
-		clusters: &clusterService{replica: r, clusters: clusters},
+		clusters: &clusterService{replica: r, clusters: c.Clusters},
 		scripts:  &applyService{replica: r, routes: routes, planner: plans, grants: grants},
 		imports:  &importService{replica: r, readOldManager: c.OldManager, export: c.ExportIceStorm},
 		events:   events,

@@ -212,8 +212,6 @@ func TestAccessCheckGivesTheAuthorizersAnswer(t *testing.T) {
 // announcing is the cluster east, with links to the first three topics, and a cluster that sends without TLS.
 type announcing struct{ apitest.RemoteCluster }
 
-func (announcing) Announce(context.Context) {}
-
 func (announcing) Announced() []federation.Announcement {
 	return []federation.Announcement{{ClusterID: "plain", Links: []federation.AnnouncedLink{{From: "p", To: 1}, {From: "p", To: 2}}},
 		{Name: "east", Links: []federation.AnnouncedLink{{From: "e", To: 1}, {From: "e", To: 2}, {From: "e", To: 3}}}}

@@ -16,6 +16,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
@@ -107,7 +108,7 @@ func (l laggingStanding) Changed() <-chan struct{} {
 	return nil
 }
 
-type anyCluster struct{ Clusters }
+type anyCluster struct{ apitest.RemoteCluster }
 
 func (anyCluster) Discover(_ context.Context, name string, addresses []string) (fsm.Peer, error) {
 	return fsm.Peer{Name: name, ID: "other", Addresses: addresses}, nil

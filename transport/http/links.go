@@ -44,21 +44,11 @@ func (s *linkService) list(v *fsm.View, q query) ([]api.Link, error) {
 	return s.withEncryption(v, linkValues(v, newStatsLookup(s.figures))), nil
 }
 
-// encryptionReporter is implemented by a [Clusters] that knows, by cluster id, whether links are encrypted. The call
-// has its own short time limit.
-type encryptionReporter interface {
-	Encryption(ctx context.Context) map[string]bool
-}
-
-var _ encryptionReporter = (*federation.Federation)(nil)
-
 // encryption returns the value of api.Link.Encrypted for each cluster id that has one.
 func (s *linkService) encryption(ctx context.Context) map[string]*bool {
 	out := map[string]*bool{}
-	if reporter, ok := s.clusters.(encryptionReporter); ok {
-		for id, encrypted := range reporter.Encryption(ctx) {
-			out[id] = &encrypted
-		}
+	for id, encrypted := range s.clusters.Encryption(ctx) {
+		out[id] = &encrypted
 	}
 	return out
 }
@@ -108,42 +98,19 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 	link, v := api.Link{From: req.From, To: to, Cost: op.Cost}, s.replica.View()
 	link.EndsDurability = s.planner.transition(ctx, v, v).EndsDurability(op.From, op.To, op.Remote)
 	if op.Remote != nil {
-		s.announce(ctx)
+		s.clusters.Announce(ctx)
 		link.Encrypted = s.encryption(ctx)[op.Remote.Cluster]
 		link.LowerSizeMax = s.lowerSizeMax(op.Remote.Cluster)
 	}
 	return link, nil
 }
 
-// sizeReporter is implemented by a [Clusters] that knows the message size limits of other clusters.
-type sizeReporter interface {
-	MessageSizeMax(clusterID string) int
-}
-
-var _ sizeReporter = (*federation.Federation)(nil)
-
 // lowerSizeMax returns the value of api.Link.LowerSizeMax.
 func (s *linkService) lowerSizeMax(clusterID string) int {
-	if reporter, ok := s.clusters.(sizeReporter); ok {
-		if limit := reporter.MessageSizeMax(clusterID); limit < s.sizeMax {
-			return limit
-		}
+	if limit := s.clusters.MessageSizeMax(clusterID); limit < s.sizeMax {
+		return limit
 	}
 	return 0
-}
-
-// policyReporter is implemented by a [Clusters] that can query the policy of another cluster's topic.
-type policyReporter interface {
-	Ordinary(ctx context.Context, topic topics.Remote) bool
-}
-
-var _ policyReporter = (*federation.Federation)(nil)
-
-// announce tells other clusters of a changed link at once, so that they list it when the request returns.
-func (s *linkService) announce(ctx context.Context) {
-	if announcer, ok := s.clusters.(linkAnnouncer); ok {
-		announcer.Announce(ctx)
-	}
 }
 
 // hintUnknownCluster extends a "no such topic" error for CLUSTER/NAME to say that the cluster is unknown too.
@@ -259,7 +226,7 @@ func (s *linkService) unlink(ctx context.Context, r *http.Request) (api.Removed,
 		return api.Removed{}, err
 	}
 	if link != nil && link.Remote != nil && link.Remote.Cluster != "" {
-		s.announce(ctx)
+		s.clusters.Announce(ctx)
 	}
 	return removed, nil
 }

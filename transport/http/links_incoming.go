@@ -24,28 +24,18 @@ const (
 	announcedTimeout = time.Second
 )
 
-// linkAnnouncer is implemented by a [Clusters] that exchanges lists of links with the other clusters.
-type linkAnnouncer interface {
-	// Announce sends the changed lists. It has its own short time limit.
-	Announce(ctx context.Context)
-	Announced() []federation.Announcement
-}
-
-var _ linkAnnouncer = (*federation.Federation)(nil)
-
 // incomingService finds the links that lead to this cluster's topics.
 type incomingService struct {
-	replica   *replica
-	announcer linkAnnouncer // may be nil
-	peers     Peers         // may be nil
+	replica  *replica
+	clusters Clusters
+	peers    Peers // may be nil
 }
 
 func newIncomingService(c Config, r *replica) *incomingService {
-	s := &incomingService{replica: r, peers: c.Peers}
-	s.announcer, _ = c.Clusters.(linkAnnouncer)
-	if s.announcer != nil && s.peers != nil {
+	s := &incomingService{replica: r, clusters: c.Clusters, peers: c.Peers}
+	if s.peers != nil {
 		s.peers.Handle(announcedMethod, func(context.Context, string, []byte) ([]byte, error) {
-			return json.Marshal(s.announcer.Announced())
+			return json.Marshal(s.clusters.Announced())
 		})
 	}
 	return s
@@ -136,12 +126,9 @@ func localIncoming(g *topics.Graph, to *topics.Topic) []api.IncomingLink {
 // announced returns what other clusters have announced. They contact only the gateways, so any other node takes the
 // list of the first gateway that responds.
 func (s *incomingService) announced(ctx context.Context, v *fsm.View) []federation.Announcement {
-	if s.announcer == nil {
-		return nil
-	}
 	gateways := federation.Gateways(v, func(fsm.Member) bool { return true })
 	if s.peers == nil || slices.ContainsFunc(gateways, func(m fsm.Member) bool { return m.ID == s.replica.node.ID() }) {
-		return s.announcer.Announced()
+		return s.clusters.Announced()
 	}
 	for _, m := range gateways {
 		callCtx, cancel := context.WithTimeout(ctx, announcedTimeout)
@@ -152,5 +139,5 @@ func (s *incomingService) announced(ctx context.Context, v *fsm.View) []federati
 			return all
 		}
 	}
-	return s.announcer.Announced()
+	return s.clusters.Announced()
 }

@@ -31,6 +31,8 @@ type planner struct {
 	clients  Clients // may be nil
 	census   func(context.Context, *fsm.View) *census
 	tls      bool
+	// noContact is set for a caller who must not make the node contact other clusters.
+	noContact bool
 }
 
 // transition returns the change between two complete states, as the caller may see it.
@@ -38,8 +40,8 @@ func (p *planner) transition(ctx context.Context, before, after *fsm.View) plan.
 	t := plan.Transition{Before: before, After: after, Viewer: permissionsIn(ctx), TLS: p.tls, Certificates: p.census(ctx, before).holders}
 	t.Now = time.Now().UnixNano()
 	t.Queued = func(topic *topics.Topic, serial uint64) *api.Discarded { return p.backlogs.Queued(ctx, topic, serial) }
-	if reporter, ok := p.clusters.(policyReporter); ok {
-		t.Ordinary = func(to topics.Remote) bool { return reporter.Ordinary(ctx, to) }
+	if !p.noContact {
+		t.Ordinary = func(to topics.Remote) bool { return p.clusters.Ordinary(ctx, to) }
 	}
 	return t
 }

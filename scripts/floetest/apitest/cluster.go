@@ -6,6 +6,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/fakecluster"
 	"floe/topics"
+	"floe/transport/federation"
 )
 
 // Group adds conveniences to the fake cluster.
@@ -65,6 +66,31 @@ func (RemoteCluster) Topic(_ context.Context, cluster, topic string) (topics.Rem
 	}
 	return topics.Remote{Identity: topics.Identity{Name: "topic." + topic, Category: cluster}, Cluster: "22222222-0000-0000-0000-000000000000", Topic: 7}, nil
 }
+
+// TopicOf implements the API's Clusters.
+func (c RemoteCluster) TopicOf(ctx context.Context, peer fsm.Peer, topic string) (topics.Remote, error) {
+	return c.Topic(ctx, peer.Name, topic)
+}
+
+// Replacement implements the API's Clusters. It fails, because east has no successor.
+func (RemoteCluster) Replacement(_ context.Context, successor fsm.Peer) (fsm.ReplaceCluster, error) {
+	return fsm.ReplaceCluster{}, &fsm.Refusal{Kind: fsm.ErrCluster, Name: successor.Name}
+}
+
+// Encryption implements the API's Clusters.
+func (RemoteCluster) Encryption(context.Context) map[string]bool { return nil }
+
+// MessageSizeMax implements the API's Clusters.
+func (RemoteCluster) MessageSizeMax(string) int { return 0 }
+
+// Ordinary implements the API's Clusters.
+func (RemoteCluster) Ordinary(context.Context, topics.Remote) bool { return false }
+
+// Announce implements the API's Clusters.
+func (RemoteCluster) Announce(context.Context) {}
+
+// Announced implements the API's Clusters.
+func (RemoteCluster) Announced() []federation.Announcement { return nil }
 
 // SubscribeOp returns the op that subscribes an Ice object.
 func SubscribeOp(topic, name, owner string) fsm.Op {

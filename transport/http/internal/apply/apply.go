@@ -14,6 +14,7 @@ import (
 	"floe/topics/access"
 	"floe/topics/subject"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/linktarget"
 )
 
 // Attempts limits the attempts of an apply or an import whose plan is invalidated by concurrent changes.
@@ -89,17 +90,23 @@ func (e Engine) plan(ctx context.Context, d *desired, req api.ApplyFiles) (*appl
 	p.requester = caller.Administrator
 	p.grantChecker = func() func(access.Grant) []string { return e.Observer.GrantChecker(ctx, p.after) }
 	p.connected = sync.OnceValue(func() map[string]bool { return e.Observer.ConnectedTopics(ctx) })
-	clusters := e.Clusters
+	discover := e.Clusters.Discover
 	if caller.MayContact {
-		p.recreated = p.recreatedTargets(ctx, clusters, d)
-		p.remote = p.targetFinder(ctx, clusters, d)
+		p.recreated = p.recreatedTargets(ctx, e.Clusters, d)
+		p.remote = p.targetFinder(d, func(cluster, topic string) (topics.Remote, error) {
+			if peer := p.peers[cluster]; peer.ID != "" {
+				return e.Clusters.TopicOf(ctx, peer, topic)
+			}
+			return linktarget.Remote(ctx, e.Clusters, p.permissions, cluster, topic)
+		})
 	} else {
-		clusters = &assumedClusters{plan: p}
-		p.remote = p.targetFinder(ctx, clusters, &desired{}) // assumedClusters takes one call at a time
+		assumed := &assumedClusters{plan: p} // takes one call at a time, so nothing is looked up ahead
+		discover = assumed.Discover
+		p.remote = p.targetFinder(&desired{}, func(cluster, topic string) (topics.Remote, error) {
+			return linktarget.Remote(ctx, assumed, p.permissions, cluster, topic)
+		})
 	}
-	p.discover = func(name string, addresses []string) (fsm.Peer, error) {
-		return clusters.Discover(ctx, name, addresses)
-	}
+	p.discover = func(name string, addresses []string) (fsm.Peer, error) { return discover(ctx, name, addresses) }
 	if err := p.compare(d, e.RouteOptions); err != nil {
 		return nil, err
 	}

@@ -13,7 +13,6 @@ import (
 	"floe/routing"
 	"floe/topics"
 	"floe/topics/access"
-	"floe/transport/federation"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/imported"
 	"floe/transport/http/internal/linktarget"
@@ -64,11 +63,6 @@ type Clusters interface {
 	linktarget.Finder
 	// Discover contacts peer addresses to learn which cluster they belong to.
 	Discover(ctx context.Context, name string, addresses []string) (fsm.Peer, error)
-}
-
-// peerTopics is implemented by a [Clusters] that can query a cluster before it is registered.
-type peerTopics interface {
+	// TopicOf is like Topic, for a cluster that need not be registered yet.
 	TopicOf(ctx context.Context, peer fsm.Peer, topic string) (topics.Remote, error)
 }
-
-var _ peerTopics = (*federation.Federation)(nil)

@@ -84,17 +84,15 @@ func (p *applyPlan) checkTargets(ctx context.Context, clusters Clusters, cluster
 	})
 }
 
+// findTarget looks up a topic of another cluster.
+type findTarget func(cluster, topic string) (topics.Remote, error)
+
 // targetFinder returns the value for applyPlan.remote. Its first call for a cluster also looks up the targets of the new
 // links in ahead that lead there, up to the first failure.
-func (p *applyPlan) targetFinder(ctx context.Context, clusters Clusters, ahead *desired) func(cluster, topic string) (topics.Remote, error) {
+func (p *applyPlan) targetFinder(ahead *desired, findIn findTarget) findTarget {
 	found := map[string]map[string]lookup{}
 	return func(cluster, topic string) (topics.Remote, error) {
-		find := func(topic string) (topics.Remote, error) {
-			if early, ok := clusters.(peerTopics); ok && p.peers[cluster].ID != "" {
-				return early.TopicOf(ctx, p.peers[cluster], topic)
-			}
-			return linktarget.Remote(ctx, clusters, p.permissions, cluster, topic)
-		}
+		find := func(topic string) (topics.Remote, error) { return findIn(cluster, topic) }
 		if found[cluster] == nil {
 			names := append([]string{topic}, p.newTargets(ahead, cluster)...)
 			found[cluster] = lookUpAll(names, find, func(l lookup) bool { return l.err == nil })
