@@ -18,7 +18,7 @@ import (
 // accessControl gives the credentials of requests to the authorizer, and words its denials.
 type accessControl struct {
 	*auth.Authorizer
-	denied func(peer string, denial error) // may be nil
+	denied func(peer string, denial error)
 }
 
 // source identifies r's client for the history and the audit log: its address and, if authenticated, its identity.
@@ -68,7 +68,7 @@ type accessLost struct{ error }
 
 // report passes err to Config.Denied if it is the denial of a grant.
 func (a *accessControl) report(r *http.Request, err error) {
-	if a.denied != nil && errors.As(err, new(*access.Denial)) {
+	if errors.As(err, new(*access.Denial)) {
 		a.denied(r.RemoteAddr, err)
 	}
 }

@@ -65,7 +65,7 @@ func (s *grantService) setDefault(ctx context.Context, r *http.Request, req api.
 	op, denied := fsm.SetAccessDefault{Deny: req.Default == "deny", By: requester(r, s.tls)}, v.Grants.Policy().Deny
 	var losing []api.Client
 	var warnings []string
-	if op.Deny && !denied && s.clients != nil {
+	if op.Deny && !denied {
 		losing, warnings = s.ungrantedClients(ctx, v)
 	}
 	out, err := s.change(ctx, r, "", op)
@@ -129,7 +129,7 @@ func (s *grantService) revokeCertificate(ctx context.Context, r *http.Request, r
 	if i := slices.IndexFunc(seen, func(h certs.Holder) bool { return h.ID == req.ID }); i >= 0 {
 		revoked.Who, revoked.Ends = seen[i].Principal, seen[i].Ends
 	}
-	members := s.members(ctx, known) // before the revocation closes connections between them
+	members := s.memberCertificates(ctx) // before the revocation closes connections between them
 	out, err = s.applyRevocation(ctx, r, known, revoked)
 	for _, node := range silentUsers(members, revoked) {
 		out.Warnings = append(out.Warnings, "node "+node+" did not respond; if it uses this certificate, it needs a new one before it can return")

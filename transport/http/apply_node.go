@@ -64,9 +64,6 @@ func (n applyNode) GrantChecker(ctx context.Context, v *fsm.View) func(access.Gr
 }
 
 func (n applyNode) ConnectedTopics(ctx context.Context) map[string]bool {
-	if n.planner.clients == nil {
-		return nil
-	}
 	ctx, cancel := timeShare(ctx, 4)
 	defer cancel()
 	connected := map[string]bool{}

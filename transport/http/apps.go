@@ -19,23 +19,15 @@ type Apps interface {
 // appService lists RMR applications and controls how route tables are distributed to them.
 type appService struct {
 	replica *replica
-	apps    Apps // may be nil
+	apps    Apps
 }
 
 // list returns each application with the table versions that it was sent and has acknowledged.
 func (s *appService) list(ctx context.Context, _ *http.Request) ([]api.App, error) {
-	v, err := s.replica.view(ctx)
-	if err != nil {
+	if _, err := s.replica.view(ctx); err != nil {
 		return nil, err
 	}
-	if s.apps != nil {
-		return nonNil(s.apps.Apps(ctx)), nil
-	}
-	out := []api.App{}
-	for _, a := range v.Apps {
-		out = append(out, RecordedApp(a))
-	}
-	return out, nil
+	return nonNil(s.apps.Apps(ctx)), nil
 }
 
 // forget removes an application's registration and its RIC subscriptions, or one item of the RIC inventory.
@@ -133,19 +125,10 @@ func forgetting(f *derive.Facts, endpoint string) (changes []derive.Change, ids 
 }
 
 func (s *appService) isConnected(ctx context.Context, name string) bool {
-	return s.apps != nil && slices.ContainsFunc(s.apps.Apps(ctx), func(a api.App) bool {
+	return slices.ContainsFunc(s.apps.Apps(ctx), func(a api.App) bool {
 		getsTables := a.State != "unreachable" || a.Source != "" // perhaps another process, at its address
 		return a.Name == name && getsTables && a.State != "standby"
 	})
-}
-
-// RecordedApp converts an application's record in the replicated state to its API form.
-func RecordedApp(a fsm.App) api.App {
-	out := api.App{Name: a.Name, Node: a.Node, VersionAcked: a.Acked}
-	if len(a.Control) > 0 {
-		out.Address = a.Control[0]
-	}
-	return out
 }
 
 func (s *appService) showRelay(v *fsm.View, _ query) (api.Relay, error) {

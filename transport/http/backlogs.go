@@ -21,17 +21,6 @@ type Backlogs interface {
 	CheckLeave(ctx context.Context) error
 }
 
-// noBacklogs implements Backlogs for a server that has none.
-type noBacklogs struct{}
-
-func (noBacklogs) Queued(context.Context, *topics.Topic, uint64) *api.Discarded { return nil }
-
-func (noBacklogs) CheckLeave(context.Context) error { return nil }
-
-func (noBacklogs) Handover(_ context.Context, node string) api.Handover {
-	return api.Handover{Node: node, State: api.HandoverSilent}
-}
-
 // handover refuses to speak for another node unless this one can ask the voters. Its ignorance would read as no events.
 func (s *memberService) handover(ctx context.Context, r *http.Request) (api.Handover, error) {
 	node := queryOf(r).Get("node")

@@ -220,7 +220,7 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 // runningOriginal returns evidence that the backup belongs to another cluster that still runs, or "". A request for standby
 // needs no search.
 func (s *backupService) runningOriginal(ctx context.Context, req restoreRequest) string {
-	if s.findOriginal == nil || req.commit.Copy || req.header.ClusterID == s.replica.View().ClusterID {
+	if req.commit.Copy || req.header.ClusterID == s.replica.View().ClusterID {
 		return ""
 	}
 	return s.findOriginal(ctx, req.state, req.header.Addresses())

@@ -57,15 +57,10 @@ var (
 // clientService lists and disconnects clients.
 type clientService struct {
 	replica *replica
-	clients Clients // may be nil
+	clients Clients
 }
 
-var errNoClients = errorf(api.NotBuilt, "this node does not list clients")
-
 func (s *clientService) list(ctx context.Context, r *http.Request) (api.Clients, error) {
-	if s.clients == nil {
-		return api.Clients{}, errNoClients
-	}
 	q := queryOf(r)
 	match := q.Get("match")
 	if q.Has("topic") {
@@ -82,9 +77,6 @@ func (s *clientService) list(ctx context.Context, r *http.Request) (api.Clients,
 }
 
 func (s *clientService) countSubscribers(ctx context.Context, r *http.Request) (api.SubscriberCounts, error) {
-	if s.clients == nil {
-		return api.SubscriberCounts{}, errNoClients
-	}
 	names := queryOf(r).Values["topic"]
 	for _, name := range names {
 		if err := s.replica.checkTopic(ctx, name); err != nil {
@@ -99,9 +91,6 @@ func (s *clientService) countSubscribers(ctx context.Context, r *http.Request) (
 func (s *clientService) disconnect(ctx context.Context, r *http.Request) (api.Done, error) {
 	id := queryOf(r).Get("id")
 	setAuditDetail(r, "disconnect %.100q", id)
-	if s.clients == nil {
-		return api.Done{}, errNoClients
-	}
 	var c api.Client
 	_, err := auth.Change{ // unlike replica.change, this needs no leader
 		Group: s.replica.Group, CatchUp: s.replica.standing.CatchUp, Decision: infoOf(r).passed.Load,

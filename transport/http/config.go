@@ -136,66 +136,62 @@ type Peers interface {
 	Handle(method string, serve func(ctx context.Context, from string, body []byte) ([]byte, error))
 }
 
-// Config holds the dependencies of a [Server]. Group, Nodes and Clusters are required. If Events or Settings is nil,
-// requests that need it fail.
+// Config holds the dependencies of a [Server]. Every interface, function and pointer is required, except those that an
+// operator can turn off: Describe, TLS and Certificates.
 type Config struct {
 	Group    Group
 	Nodes    Nodes
 	Events   Events
 	Clusters Clusters
 	Settings Settings
-	// Flags returns all settings that the node was started with, without secrets. If nil, none are reported.
+	// Flags returns all settings that the node was started with, without secrets.
 	Flags func() []api.Setting
-	// Patterns serves event streams by pattern, and Clients the list of clients. If one is nil, its requests fail.
+	// Patterns serves event streams by pattern, and Clients the list of clients.
 	Patterns Patterns
 	Clients  Clients
-	// Workers counts the members of a durable queue group on all nodes. If nil, responses report none.
+	// Workers counts the members of a durable queue group on all nodes.
 	Workers func(topic, group string) int
-	// Describe returns an event's values as text. If nil, streams omit them.
+	// Describe returns an event's values as text. It is nil without --slice, and streams then omit them.
 	Describe func(*api.Received) (string, error)
-	// Standing decides which requests the node serves. If it is nil, the node counts as an up-to-date member.
+	// Standing decides which requests the node serves.
 	Standing standing.Source
-	// Behind returns the nodes that are not known to have applied an index. If it is nil, responses omit them.
+	// Behind returns the nodes that are not known to have applied an index.
 	Behind func(ctx context.Context, index uint64) []string
 	// Serving returns why the node does not accept events and messages, or nil.
-	// If unset, Nodes.Ready is used.
 	Serving func() error
-	// Apps reports what each RMR application was sent. If nil, only the replicated state is reported.
+	// Apps reports what each RMR application was sent.
 	Apps Apps
 	// OldManager converts rtmgr's configuration file or getdebuginfo response to changes of the current RIC inventory,
-	// now. If nil, imports from rtmgr fail.
+	// now.
 	OldManager func(now *derive.Facts, texts []string) (OldManager, error)
-	// ExportIceStorm converts a state for an IceStorm whose adapters have the given addresses. If nil, exports fail.
+	// ExportIceStorm converts a state for an IceStorm whose adapters have the given addresses.
 	ExportIceStorm func(ctx context.Context, v *fsm.View, manager, publish string) (api.IceStormExport, error)
 	// FindIceTopic looks up the target of a link that has an address, and reports whether it belongs to this cluster.
-	// If nil, only scripts can make such links.
 	FindIceTopic func(ctx context.Context, topic *proto.Proxy) (local bool, err error)
-	// IceLinkWarning, if set, returns the value of api.Link.Warning for a link to that topic.
+	// IceLinkWarning returns the value of api.Link.Warning for a link to that topic.
 	IceLinkWarning func(ctx context.Context, topic *proto.Proxy) string
-	// Figures provides delivery stats. If nil, responses omit them.
+	// Figures provides delivery stats.
 	Figures Figures
-	// Redeliver gives an event that was set aside to one recipient; see [delivery.Topic.Redeliver]. If nil, such events
-	// are refused.
+	// Redeliver gives an event that was set aside to one recipient; see [delivery.Topic.Redeliver].
 	Redeliver func(context.Context, delivery.Recipient, api.Publish) error
-	// Absence returns the evidence that a subscriber is absent, or nil. Its failed events then stay in their file. If
-	// nil, no subscriber is absent.
+	// Absence returns the evidence that a subscriber is absent, or nil. Its failed events then stay in their file.
 	Absence func(ctx context.Context, topic string, subscriber delivery.Recipient) error
-	// Failed is the result of [delivery.Hub.FailedDir]. If nil, this node serves no failed events.
+	// Failed is the result of [delivery.Hub.FailedDir].
 	Failed *failed.Dir
-	// Backlogs counts the events that a removal discards or moves. If nil, responses omit them.
+	// Backlogs counts the events that a removal discards or moves.
 	Backlogs Backlogs
 	// NoJoinList is true if the node was started without --join. The response to a join then advises to add it.
 	NoJoinList bool
-	// Natives reports connection-scoped subscribers. If nil, traces omit them.
+	// Natives reports connection-scoped subscribers.
 	Natives Natives
-	// Endpoints reports which RMR endpoints this node avoids. If nil, traces omit that.
+	// Endpoints reports which RMR endpoints this node avoids.
 	Endpoints Endpoints
-	// EventTraces and MessageTraces observe the traffic that arrives at this node. If one is nil, its live traces fail.
+	// EventTraces and MessageTraces observe the traffic that arrives at this node.
 	EventTraces   EventTraces
 	MessageTraces MessageTraces
-	// Peers extends traces and the requests for failed events to the other nodes. If nil, they cover only this node.
+	// Peers extends traces and the requests for failed events to the other nodes.
 	Peers Peers
-	// Cluster collects the traffic counters of all nodes. If nil, GET /v1/top reports no traffic.
+	// Cluster collects the traffic counters of all nodes.
 	Cluster Cluster
 	// Collectors provide the node's metrics for /metrics, in addition to the Go runtime and process metrics.
 	Collectors []prometheus.Collector
@@ -213,23 +209,23 @@ type Config struct {
 	// PeerAddress is this node's advertised peer address, which is recorded in backups. It may be empty.
 	PeerAddress string
 	// FindOriginal returns evidence that a backup's cluster still runs, or "". addresses are the peer addresses in the
-	// backup. It may be nil.
+	// backup.
 	FindOriginal func(ctx context.Context, backup *fsm.View, addresses []string) string
 	// TLS, if set, makes Serve use TLS. It must verify client certificates, because the server does not do so again.
 	TLS *tls.Config
 	// Certificates, if set, has the CAs that must keep vouching for the certificates of open connections.
 	Certificates *certs.Source
-	// Principals tells which certificates and clusters exist. If nil, only tokens and connected clients are known.
+	// Principals tells which certificates and clusters exist.
 	Principals Principals
-	// ListCertificates, if set, lists the certificates that the cluster knows.
+	// ListCertificates lists the certificates that the cluster knows.
 	ListCertificates func(context.Context, *fsm.View) api.CertificateList
-	// MemberCertificates, if set, returns the certificates of the members, which the revocation of a name spares.
+	// MemberCertificates returns the certificates of the members, which the revocation of a name spares.
 	MemberCertificates func(context.Context) []certs.Member
-	// Log receives messages for operators. If nil, they are discarded.
+	// Log receives messages for operators.
 	Log hclog.Logger
 	// Audit receives a line for each request that is denied, and for each request that changes the cluster outside the
-	// replicated state, with the action and its outcome. If nil, Log is used.
+	// replicated state, with the action and its outcome.
 	Audit hclog.Logger
-	// Denied, if set, is told of each request that a grant denies.
+	// Denied is told of each request that a grant denies.
 	Denied func(peer string, denial error)
 }

@@ -28,9 +28,6 @@ func debugEndpoints(flags func() []api.Setting) []endpoint {
 			grant: ungranted, local: true, handler: raw(h.ServeHTTP, bytesType), summary: summary, params: params}
 	}
 	listFlags := func(context.Context, *http.Request) ([]api.Setting, error) {
-		if flags == nil {
-			return []api.Setting{}, nil
-		}
 		return flags(), nil
 	}
 	return []endpoint{

@@ -1,7 +1,6 @@
 package http
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 
@@ -60,12 +59,11 @@ type services struct {
 }
 
 func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *services {
-	backlogs := cmp.Or[Backlogs](c.Backlogs, noBacklogs{})
 	routes := &routeService{replica: r, loader: routeload.New(r), apps: c.Apps, refuseReserved: c.RefuseReserved}
 	grants := &grantService{replica: r, tls: c.TLS != nil, principals: c.Principals, clients: c.Clients,
 		listCertificates: c.ListCertificates, memberCertificates: c.MemberCertificates}
 	incoming := newIncomingService(c, r)
-	plans := &planner{replica: r, backlogs: backlogs, clusters: c.Clusters, incoming: incoming, clients: c.Clients,
+	plans := &planner{replica: r, backlogs: c.Backlogs, clusters: c.Clusters, incoming: incoming, clients: c.Clients,
 		census: grants.census, tls: c.TLS != nil}
 	grants.planner = plans
 	events := &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, describe: c.Describe,
@@ -90,7 +88,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, cluster: c.Cluster},
 		debug:    debugEndpoints(c.Flags),
 		traces:   traceEndpoints(c, r, incoming, streams),
-		members:  &memberService{replica: r, nodes: c.Nodes, backlogs: backlogs},
+		members:  &memberService{replica: r, nodes: c.Nodes, backlogs: c.Backlogs},
 		settings: &settingService{settings: c.Settings},
 		tokens:   &tokenService{replica: r, planner: plans, tls: c.TLS != nil},
 		grants:   grants,

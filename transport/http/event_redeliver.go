@@ -30,9 +30,6 @@ func (s *eventService) deliverToOne(ctx context.Context, event api.Publish) erro
 	if err != nil {
 		return err
 	}
-	if s.redeliver == nil {
-		return errNoEvents
-	}
 	err = s.redeliver(ctx, to, event)
 	switch {
 	case !errors.Is(err, delivery.ErrReceiverGone):

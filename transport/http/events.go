@@ -25,14 +25,14 @@ import (
 type eventService struct {
 	replica   *replica
 	streams   *streamer
-	events    Events   // may be nil
-	patterns  Patterns // may be nil
+	events    Events
+	patterns  Patterns
 	open      openStreams
 	stoppable sync.Map // of Stream, by key
 	sizeMax   int      // largest event in bytes; 0 if unknown
 
-	describe  func(*api.Received) (string, error)                          // may be nil
-	redeliver func(context.Context, delivery.Recipient, api.Publish) error // may be nil
+	describe  func(*api.Received) (string, error) // may be nil
+	redeliver func(context.Context, delivery.Recipient, api.Publish) error
 }
 
 // eventBytes is the largest body with events, and admits the longest line that floe pub --replay reads.
@@ -57,7 +57,6 @@ func (s *eventService) batchLimit() jsonLimit {
 }
 
 var (
-	errNoEvents      = errorf(api.NotBuilt, "this node does not handle events")
 	errTopicAndMatch = errorf(api.BadRequest, `the parameters "topic" and "match" are mutually exclusive`)
 	errDisconnected  = errorf(api.Cancelled, "an operator has disconnected this client")
 )
@@ -160,9 +159,6 @@ func (s *eventService) publish(ctx context.Context, _ *http.Request, event api.P
 func (s *eventService) send(ctx context.Context, event api.Publish) error {
 	if event.Subscriber != nil || event.Link != nil {
 		return s.sendToOne(ctx, event)
-	}
-	if s.events == nil {
-		return errNoEvents
 	}
 	return s.events.Publish(ctx, event)
 }
@@ -269,16 +265,15 @@ func (s *eventService) openStream(r *http.Request) (Stream, error) {
 	switch q := queryOf(r); {
 	case q.Has("topic") && q.Has("match"):
 		return nil, errTopicAndMatch
-	case q.Has("match") && s.patterns != nil:
+	case q.Has("match"):
 		return s.patterns.Follow(ctx, q.Values["match"], permissionsIn(ctx))
-	case q.Has("topic") && s.events != nil:
+	case q.Has("topic"):
 		stream, err := s.events.Subscribe(ctx, q.Values["topic"])
 		return stream, hintIfSubject(err, `to follow a subject without a topic, use --match (HTTP: "match")`,
 			`to follow a pattern, use --match (HTTP: "match")`)
-	case !q.Has("topic") && !q.Has("match"):
+	default:
 		return nil, errorf(api.BadRequest, `the parameter "topic" is missing; for a pattern, give "match"`)
 	}
-	return nil, errNoEvents
 }
 
 // copyLines copies events to the client until it disconnects, the subscription fails or the server shuts down. On

@@ -29,7 +29,7 @@ func newFailedService(c Config, r *replica, events *eventService) *failedService
 	}
 	checkPresent := func(ctx context.Context, event api.Publish) error {
 		to, err := recipientOf(event)
-		if err != nil || c.Absence == nil {
+		if err != nil {
 			return err
 		}
 		if cause := c.Absence(ctx, event.Topic, to); cause != nil {
@@ -38,14 +38,9 @@ func newFailedService(c Config, r *replica, events *eventService) *failedService
 		return nil
 	}
 	cluster := &setaside.Cluster{Peers: c.Peers, WireError: wireError, Local: setaside.Node{
-		Dir: cmp.Or(c.Failed, failed.In("")), View: func() *fsm.View { return r.View() }, Redeliver: redeliver,
+		ID: c.Nodes.ID(), Dir: c.Failed, View: func() *fsm.View { return r.View() }, Redeliver: redeliver,
 		CheckPresent: checkPresent}}
-	if c.Failed != nil {
-		cluster.Local.ID = c.Nodes.ID()
-	}
-	if c.Peers != nil {
-		cluster.Serve()
-	}
+	cluster.Serve()
 	return &failedService{replica: r, cluster: cluster}
 }
 

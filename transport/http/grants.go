@@ -27,11 +27,11 @@ type grantService struct {
 	replica    *replica
 	planner    *planner
 	tls        bool
-	principals Principals // may be nil
-	clients    Clients    // may be nil
+	principals Principals
+	clients    Clients
 
-	listCertificates   func(context.Context, *fsm.View) api.CertificateList // may be nil
-	memberCertificates func(context.Context) []certs.Member                 // may be nil
+	listCertificates   func(context.Context, *fsm.View) api.CertificateList
+	memberCertificates func(context.Context) []certs.Member
 }
 
 func (s *grantService) list(v *fsm.View, _ query) ([]api.Grant, error) {

@@ -18,18 +18,8 @@ import (
 type groupService struct {
 	replica *replica
 	planner *planner
-	clients Clients // may be nil
-	workers workerCounter
-}
-
-// workerCounter is the type of [Config.Workers].
-type workerCounter func(topic, group string) int
-
-func (count workerCounter) of(topic, group string) int {
-	if count == nil {
-		return 0
-	}
-	return count(topic, group)
+	clients Clients
+	workers func(topic, group string) int
 }
 
 func (s *groupService) list(ctx context.Context, v *fsm.View, q query) (api.Groups, error) {
@@ -56,7 +46,7 @@ func (s *groupService) list(ctx context.Context, v *fsm.View, q query) (api.Grou
 			group := v.Graph.FindSubscription(topic, topics.GroupIdentity(name))
 			c := counters[clients.ID{Kind: clients.Group, Number: group.Serial}.String()]
 			out.Groups = append(out.Groups, api.Group{Topic: topic, Name: name, Prefetch: group.Prefetch,
-				Workers: s.workers.of(topic, name), Backlog: c.Backlog, OldestSeconds: c.OldestSeconds})
+				Workers: s.workers(topic, name), Backlog: c.Backlog, OldestSeconds: c.OldestSeconds})
 		}
 	}
 	return out, nil
@@ -65,7 +55,7 @@ func (s *groupService) list(ctx context.Context, v *fsm.View, q query) (api.Grou
 // counters returns the sums of all nodes for at least the groups of the named topics, by client id.
 func (s *groupService) counters(ctx context.Context, names []string) (map[string]api.Client, []api.MissingNode, error) {
 	byID, missing := map[string]api.Client{}, []api.MissingNode{}
-	if s.clients == nil || len(names) == 0 {
+	if len(names) == 0 {
 		return byID, missing, nil
 	}
 	q := ClientQuery{Permissions: permissionsIn(ctx), Protocols: []string{string(clients.Group)}, Limit: maxClients}

@@ -13,18 +13,14 @@ func healthz(w http.ResponseWriter, _ *http.Request) {
 // healthService serves the readiness probes.
 type healthService struct {
 	nodes   Nodes
-	serving func() error // may be nil
+	serving func() error
 }
 
 // readyz reports whether this node has caught up with a leader, and if not, why.
 func (s *healthService) readyz(w http.ResponseWriter, _ *http.Request) { readiness(w, s.nodes.Ready()) }
 
 // readyzTraffic reports whether this node accepts events and messages, and if not, why.
-func (s *healthService) readyzTraffic(w http.ResponseWriter, r *http.Request) {
-	if s.serving == nil {
-		s.readyz(w, r)
-		return
-	}
+func (s *healthService) readyzTraffic(w http.ResponseWriter, _ *http.Request) {
 	readiness(w, s.serving())
 }
 

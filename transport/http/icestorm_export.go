@@ -9,9 +9,6 @@ import (
 
 // exportIceStorm is the reverse of iceStorm.
 func (s *importService) exportIceStorm(ctx context.Context, r *http.Request) (api.IceStormExport, error) {
-	if s.export == nil {
-		return api.IceStormExport{}, errorf(api.BadRequest, "this node cannot export to IceStorm")
-	}
 	v, err := s.replica.view(ctx)
 	if err != nil {
 		return api.IceStormExport{}, err

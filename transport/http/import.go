@@ -26,9 +26,8 @@ const partLimit = fsm.MaxCommand / 2
 // importService imports the state of IceStorm and of rtmgr.
 type importService struct {
 	replica        *replica
-	readOldManager func(now *derive.Facts, texts []string) (OldManager, error) // may be nil
-	// export may be nil.
-	export func(ctx context.Context, v *fsm.View, manager, publish string) (api.IceStormExport, error)
+	readOldManager func(now *derive.Facts, texts []string) (OldManager, error)
+	export         func(ctx context.Context, v *fsm.View, manager, publish string) (api.IceStormExport, error)
 }
 
 // iceStorm adds an IceStorm's topics, links and subscribers to the graph.
@@ -89,9 +88,6 @@ type OldManager struct {
 
 // routeManager imports rtmgr's state.
 func (s *importService) routeManager(ctx context.Context, r *http.Request, req api.ImportRouteManager) (api.RoutesImported, error) {
-	if s.readOldManager == nil {
-		return api.RoutesImported{}, errorf(api.BadRequest, "this node cannot import from rtmgr")
-	}
 	v, err := s.replica.Read(ctx)
 	if err != nil {
 		return api.RoutesImported{}, err

@@ -24,12 +24,12 @@ import (
 type linkService struct {
 	replica  *replica
 	clusters Clusters
-	figures  Figures // may be nil
+	figures  Figures
 	planner  *planner
 	sizeMax  int // this node's message size limit; 0 if unknown
 
-	findIceTopic  func(context.Context, *proto.Proxy) (local bool, err error) // may be nil
-	warnOfIceLink func(context.Context, *proto.Proxy) string                  // may be nil
+	findIceTopic  func(context.Context, *proto.Proxy) (local bool, err error)
+	warnOfIceLink func(context.Context, *proto.Proxy) string
 }
 
 // list returns links, sorted by source and then by creation. Links that leave the graph include this node's stats.

@@ -101,9 +101,6 @@ func explainOtherAddress(old *topics.Link, target *topics.Remote, err error) err
 
 // iceLinkWarning returns the value of api.Link.Warning.
 func (s *linkService) iceLinkWarning(ctx context.Context, target *topics.Remote) string {
-	if s.warnOfIceLink == nil {
-		return ""
-	}
 	ctx, cancel := withLookupLimit(ctx)
 	defer cancel()
 	return s.warnOfIceLink(ctx, new(icelink.Proxy(target)))
@@ -111,9 +108,6 @@ func (s *linkService) iceLinkWarning(ctx context.Context, target *topics.Remote)
 
 // checkIceTarget returns an error unless another server has the target.
 func (s *linkService) checkIceTarget(ctx context.Context, name string, target *topics.Remote) error {
-	if s.findIceTopic == nil {
-		return errorf(api.NotBuilt, "this node cannot call other Ice servers")
-	}
 	ctx, cancel := withLookupLimit(ctx)
 	defer cancel()
 	address := icelink.Address(target)

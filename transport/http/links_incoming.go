@@ -28,16 +28,14 @@ const (
 type incomingService struct {
 	replica  *replica
 	clusters Clusters
-	peers    Peers // may be nil
+	peers    Peers
 }
 
 func newIncomingService(c Config, r *replica) *incomingService {
 	s := &incomingService{replica: r, clusters: c.Clusters, peers: c.Peers}
-	if s.peers != nil {
-		s.peers.Handle(announcedMethod, func(context.Context, string, []byte) ([]byte, error) {
-			return json.Marshal(s.clusters.Announced())
-		})
-	}
+	s.peers.Handle(announcedMethod, func(context.Context, string, []byte) ([]byte, error) {
+		return json.Marshal(s.clusters.Announced())
+	})
 	return s
 }
 
@@ -127,7 +125,7 @@ func localIncoming(g *topics.Graph, to *topics.Topic) []api.IncomingLink {
 // list of the first gateway that responds.
 func (s *incomingService) announced(ctx context.Context, v *fsm.View) []federation.Announcement {
 	gateways := federation.Gateways(v, func(fsm.Member) bool { return true })
-	if s.peers == nil || slices.ContainsFunc(gateways, func(m fsm.Member) bool { return m.ID == s.replica.node.ID() }) {
+	if slices.ContainsFunc(gateways, func(m fsm.Member) bool { return m.ID == s.replica.node.ID() }) {
 		return s.clusters.Announced()
 	}
 	for _, m := range gateways {

@@ -128,22 +128,16 @@ func (s *memberService) changeKeys(ctx context.Context, r *http.Request, req api
 
 // settingService serves this node's runtime settings.
 type settingService struct {
-	settings Settings // may be nil
+	settings Settings
 }
 
 func (s *settingService) list(context.Context, *http.Request) ([]api.Setting, error) {
-	if s.settings == nil {
-		return []api.Setting{}, nil
-	}
 	return s.settings.List(), nil
 }
 
 // change sets one runtime setting. The new value lasts until this node stops.
 func (s *settingService) change(_ context.Context, r *http.Request, req api.Setting) (api.Setting, error) {
 	setAuditDetail(r, "set %q to %q", req.Name, req.Value)
-	if s.settings == nil {
-		return api.Setting{}, errorf(api.NotBuilt, "this node has no settings to change")
-	}
 	if err := s.settings.Set(req); err != nil {
 		return api.Setting{}, errorf(api.BadRequest, "%v", err)
 	}

@@ -28,7 +28,7 @@ type planner struct {
 	backlogs Backlogs
 	clusters Clusters
 	incoming *incomingService
-	clients  Clients // may be nil
+	clients  Clients
 	census   func(context.Context, *fsm.View) *census
 	tls      bool
 	// noContact is set for a caller who must not make the node contact other clusters.
@@ -75,7 +75,7 @@ func (p *planner) harm(ctx context.Context, before, after *fsm.View, pattern str
 	if warning := p.incoming.destroyWarning(ctx, before, destroyed); warning != "" {
 		out.Warnings = append(out.Warnings, warning)
 	}
-	if len(destroyed) > 0 && p.clients != nil {
+	if len(destroyed) > 0 {
 		p.addConnected(ctx, &out, destroyed)
 	}
 	return out

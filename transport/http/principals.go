@@ -35,12 +35,9 @@ type census struct {
 }
 
 func (s *grantService) census(ctx context.Context, v *fsm.View) *census {
-	c := &census{view: v, certificates: func() ([]certs.Holder, map[string]string) { return nil, nil },
-		clusters: func() map[string]string { return nil }}
-	if p := s.principals; p != nil {
-		c.certificates = sync.OnceValues(func() ([]certs.Holder, map[string]string) { return p.Certificates(ctx) })
-		c.clusters = sync.OnceValue(func() map[string]string { return p.Clusters(ctx) })
-	}
+	c := &census{view: v}
+	c.certificates = sync.OnceValues(func() ([]certs.Holder, map[string]string) { return s.principals.Certificates(ctx) })
+	c.clusters = sync.OnceValue(func() map[string]string { return s.principals.Clusters(ctx) })
 	c.holders = sync.OnceValue(c.findHolders)
 	return c
 }

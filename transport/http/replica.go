@@ -32,7 +32,7 @@ type replica struct {
 	Group
 	node     localNode
 	standing standing.Source
-	behind   func(ctx context.Context, index uint64) []string // may be nil
+	behind   func(ctx context.Context, index uint64) []string
 	visible  fsm.TopicCounter
 }
 
@@ -81,7 +81,7 @@ const behindHeader = "Floe-Behind"
 // proposed are the indexes at its start and of its last proposal.
 func (p *replica) nameNodesBehind(ctx context.Context, w http.ResponseWriter, began, proposed uint64) {
 	narrowed := p.View().Access.Narrowed
-	if p.behind == nil || narrowed <= began || proposed == 0 || !infoIn(ctx).changesAccess.Load() {
+	if narrowed <= began || proposed == 0 || !infoIn(ctx).changesAccess.Load() {
 		return
 	}
 	if nodes := p.behind(ctx, min(narrowed, proposed)); len(nodes) > 0 {

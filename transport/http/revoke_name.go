@@ -27,7 +27,7 @@ func (s *grantService) revokeName(ctx context.Context, r *http.Request, name str
 	}
 	known := s.census(ctx, v)
 	seen, _ := known.certificates()
-	members := s.members(ctx, known)
+	members := s.memberCertificates(ctx)
 	warnings, err := s.checkNameAgainstMembers(ctx, v, members, who)
 	if err != nil {
 		return out, err
@@ -57,23 +57,6 @@ func (s *grantService) revokeName(ctx context.Context, r *http.Request, name str
 		out.Warnings = append(out.Warnings, "no running node has had a client named "+who+"; check the spelling, because a name is no pattern")
 	}
 	return out, err
-}
-
-// members returns the certificates of the members. Without [Config.MemberCertificates], their names are unknown.
-func (s *grantService) members(ctx context.Context, known *census) (all []certs.Member) {
-	if s.memberCertificates != nil {
-		return s.memberCertificates(ctx)
-	}
-	_, nodes := known.certificates()
-	for id, node := range nodes {
-		all = append(all, certs.Member{Node: node, ID: id})
-	}
-	for _, member := range known.view.Members {
-		if !slices.ContainsFunc(all, func(m certs.Member) bool { return m.Node == member.ID }) {
-			all = append(all, certs.Member{Node: member.ID, Silent: true})
-		}
-	}
-	return all
 }
 
 // checkNameAgainstMembers refuses to revoke a name if that would shut out a silent member, or if the caller has mistaken
@@ -120,9 +103,6 @@ func nameOf(m certs.Member) string { return cmp.Or(m.Principal, access.Certifica
 
 // isListed reports whether the cluster knows a certificate of the principal who.
 func (s *grantService) isListed(ctx context.Context, v *fsm.View, who string) bool {
-	if s.listCertificates == nil {
-		return false
-	}
 	return slices.ContainsFunc(s.listCertificates(ctx, v).Certificates, func(c api.KnownCertificate) bool { return c.Who == who })
 }
 

@@ -21,7 +21,7 @@ import (
 type routeService struct {
 	replica        *replica
 	loader         *routeload.Loader
-	apps           Apps // may be nil
+	apps           Apps
 	refuseReserved bool
 }
 

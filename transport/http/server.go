@@ -16,7 +16,6 @@
 package http
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -31,7 +30,6 @@ import (
 	"floe/transport/internal/auth"
 	"floe/transport/internal/httpguard"
 	"floe/transport/internal/listen"
-	"floe/transport/standing"
 )
 
 // Limits of the listener.
@@ -59,17 +57,16 @@ type Server struct {
 
 // New returns a server. Call Serve to start it and Shutdown to stop it.
 func New(config Config) *Server {
-	log := cmp.Or(config.Log, hclog.NewNullLogger())
+	log := config.Log
 	stopping, stopStreams := context.WithCancel(context.Background())
 	authorizer := &auth.Authorizer{Group: config.Group, Certificates: config.Certificates, TLS: config.TLS != nil}
-	source := cmp.Or[standing.Source](config.Standing, standing.Fixed{})
 	rt := &router{
 		replica: &replica{
-			Group: config.Group, node: config.Nodes, standing: source, behind: config.Behind,
+			Group: config.Group, node: config.Nodes, standing: config.Standing, behind: config.Behind,
 		},
 		access:   &accessControl{authorizer, config.Denied},
 		failures: newErrorCounter(log),
-		audit:    cmp.Or(config.Audit, log),
+		audit:    config.Audit,
 		hosts:    config.Hosts,
 	}
 	s := newServices(config, rt.replica, &streamer{access: rt.access, stopping: stopping}, log)

@@ -9,14 +9,11 @@ import (
 	"floe/transport/http/api"
 )
 
-// statsLookup returns this node's delivery stats for a topic. It is nil if the node has no stats.
+// statsLookup returns this node's delivery stats for a topic. It is nil if a response omits them.
 type statsLookup func(topics.ID) delivery.TopicStats
 
 // newStatsLookup returns a lookup for one request. It reads each topic's stats at most once, on demand.
 func newStatsLookup(figures Figures) statsLookup {
-	if figures == nil {
-		return nil
-	}
 	by := map[topics.ID]delivery.TopicStats{}
 	return func(id topics.ID) delivery.TopicStats {
 		if _, known := by[id]; !known {

@@ -16,7 +16,7 @@ import (
 // topicService serves topics and their subscribers.
 type topicService struct {
 	replica *replica
-	figures Figures // may be nil
+	figures Figures
 	planner *planner
 }
 

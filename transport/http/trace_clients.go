@@ -18,9 +18,6 @@ const maxTracedClients = 20
 
 // matchingClients returns the NATS and HTTP clients of all nodes with a subscription that matches a subject.
 func (s *traceService) matchingClients(ctx context.Context, name string) (api.Clients, error) {
-	if s.clients == nil {
-		return api.Clients{}, nil
-	}
 	return s.clients.List(ctx, ClientQuery{
 		Permissions: permissionsIn(ctx), Match: name, Protocols: []string{"nats", "http"}, Limit: maxTracedClients,
 	})

@@ -16,9 +16,7 @@ func traceEndpoints(c Config, r *replica, incoming *incomingService, streams *st
 		replica: r, explainer: traces, events: c.EventTraces, messages: c.MessageTraces,
 		own: make(chan struct{}, maxTraces), remote: make(chan struct{}, maxRemoteTraces),
 	}}
-	if c.Peers != nil {
-		serveTraces(streams.stopping, c.Peers, live.tracer)
-	}
+	serveTraces(streams.stopping, c.Peers, live.tracer)
 	var (
 		topic     = aString.named("topic", "a topic name")
 		mtype     = anInt32.named("mtype", "the message type")

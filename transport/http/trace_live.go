@@ -33,7 +33,7 @@ type liveTraceService struct {
 	replica *replica
 	streams *streamer
 	tracer  *localTracer
-	peers   Peers // may be nil
+	peers   Peers
 }
 
 // events streams a trace of a topic's events.
@@ -132,9 +132,6 @@ func (t *liveTrace) beginOn(ctx context.Context, node string) (traceSource, erro
 
 // newNodes returns the other members that have no follower yet.
 func (t *liveTrace) newNodes() (ids []string) {
-	if t.service.peers == nil {
-		return nil
-	}
 	for _, m := range t.service.replica.View().Members {
 		if m.ID != t.local.node && !slices.Contains(t.others, m.ID) {
 			ids = append(ids, m.ID)

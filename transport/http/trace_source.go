@@ -80,8 +80,8 @@ func (l *localSource) end() { l.stop() }
 type localTracer struct {
 	replica   *replica
 	explainer *traceService
-	events    EventTraces   // may be nil
-	messages  MessageTraces // may be nil
+	events    EventTraces
+	messages  MessageTraces
 	// own and remote are the semaphores of the traces that this node's clients and other nodes begin.
 	own, remote chan struct{}
 }
@@ -112,9 +112,6 @@ func (t *localTracer) begin(spec traceSpec, slots chan struct{}) (*localSource, 
 }
 
 func (t *localTracer) beginEvents(spec traceSpec) (*localSource, error) {
-	if t.events == nil {
-		return nil, errorf(api.NotBuilt, "this node does not handle events")
-	}
 	topic := t.events.Topic(spec.Topic)
 	if topic == nil {
 		return nil, noTopic(spec.Topic)
@@ -141,9 +138,6 @@ func (t *localTracer) beginEvents(spec traceSpec) (*localSource, error) {
 }
 
 func (t *localTracer) beginMessages(spec traceSpec) (*localSource, error) {
-	if t.messages == nil {
-		return nil, errorf(api.NotBuilt, "this node does not handle RMR messages")
-	}
 	trace := t.messages.Trace(*spec.Messages, spec.Count)
 	return &localSource{
 		next: func(ctx context.Context) (func(context.Context) api.TraceLine, error) {

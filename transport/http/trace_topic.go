@@ -33,7 +33,7 @@ type Natives interface {
 	ByTopic() map[topics.ID]delivery.Counts
 }
 
-// traceService explains the paths of hypothetical and real events and messages. Its interfaces may be nil.
+// traceService explains the paths of hypothetical and real events and messages.
 type traceService struct {
 	replica   *replica
 	incoming  *incomingService
@@ -43,7 +43,7 @@ type traceService struct {
 	apps      Apps
 	nodes     Nodes
 	clients   Clients
-	workers   workerCounter
+	workers   func(topic, group string) int
 
 	strictCost bool
 }
@@ -261,7 +261,7 @@ func (t *topicTrace) topic(topic *topics.Topic, indent string) {
 			t.receiver(indent, name+" -> subscriber "+r.Identity, r)
 			continue
 		}
-		workers := t.service.workers.of(topic.Name, sub.Group)
+		workers := t.service.workers(topic.Name, sub.Group)
 		status := groupStatus(r.Figures, workers)
 		t.out.Receivers = append(t.out.Receivers, r)
 		t.why("%s%s -> group %s with %s: %s", indent, name, sub.Group, api.Plural(workers, "worker"), status)
@@ -274,9 +274,6 @@ func (t *topicTrace) topic(topic *topics.Topic, indent string) {
 
 // nativeSubscribers returns a topic's connection-scoped subscribers: one entry and one line of text for each node.
 func (s *traceService) nativeSubscribers(topic *topics.Topic) (all []api.TraceNative, why []string) {
-	if s.natives == nil {
-		return nil, nil
-	}
 	name := script.QuoteTopic(topic.Name)
 	here, nodes := s.natives.Interest(topic.ID)
 	how := "subscribed over HTTP"

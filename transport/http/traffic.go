@@ -13,7 +13,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// trafficService serves traffic counters. Every field but replica may be nil.
+// trafficService serves traffic counters.
 type trafficService struct {
 	replica *replica
 	figures Figures
@@ -30,9 +30,6 @@ func (s *trafficService) traffic(ctx context.Context, r *http.Request) (api.Traf
 			return api.Traffic{}, noTopic(name)
 		}
 		named[name] = true
-	}
-	if s.figures == nil {
-		return out, nil
 	}
 	out.Topics = nonNil(slices.DeleteFunc(allTraffic(v, s.statsOf(v, named), s.natives),
 		func(t api.TopicTraffic) bool { return len(named) > 0 && !named[t.Name] }))
@@ -54,12 +51,9 @@ func (s *trafficService) statsOf(v *fsm.View, named map[string]bool) (stats deli
 }
 
 // allTraffic returns a node's counters for the existing topics, sorted by name. They include connection-scoped
-// subscribers unless natives is nil.
+// subscribers.
 func allTraffic(v *fsm.View, stats delivery.Stats, natives Natives) (out []api.TopicTraffic) {
-	var streams map[topics.ID]delivery.Counts
-	if natives != nil {
-		streams = natives.ByTopic()
-	}
+	streams := natives.ByTopic()
 	out = slices.Grow(out, len(stats.Topics))
 	add := func(counted delivery.TopicStats) {
 		if t := v.Graph.ByID(counted.ID); t != nil {
@@ -127,9 +121,6 @@ type NodeTraffic struct {
 func (s *trafficService) top(ctx context.Context, _ *http.Request) (api.Top, error) {
 	out := api.Top{Node: s.replica.node.ID(), Nodes: []string{}, Missing: []string{}, Topics: []api.TopicTraffic{},
 		Endpoints: []api.EndpointTraffic{}, Routes: []api.RouteTraffic{}}
-	if s.cluster == nil {
-		return out, nil
-	}
 	by, missing := s.cluster.Traffic(ctx)
 	topics, endpoints, routes := map[string]*api.TopicTraffic{}, map[string]*api.EndpointTraffic{}, map[[2]int32]uint64{}
 	for _, id := range slices.Sorted(maps.Keys(by)) {

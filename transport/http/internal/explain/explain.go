@@ -9,7 +9,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// Messages explains messages from the point of view of one node. Its interfaces may be nil, but Endpoints needs Cluster.
+// Messages explains messages from the point of view of one node. [Messages.Lookup] needs only Apps.
 type Messages struct {
 	Apps      Apps
 	Endpoints Endpoints

@@ -29,7 +29,7 @@ func (s *Messages) explainOwner(ctx context.Context, v *fsm.View, owner string) 
 // ownerProblems returns the status's problems about an owner of the RIC. Without --probe, only the leader checks it, and
 // other nodes learn the result only as a text of the status.
 func (s *Messages) ownerProblems(ctx context.Context, v *fsm.View, owner string) (why []string) {
-	if s.Cluster == nil || v.Routes.Facts.Empty() {
+	if v.Routes.Facts.Empty() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownerCheckTime)
@@ -46,7 +46,7 @@ func (s *Messages) ownerProblems(ctx context.Context, v *fsm.View, owner string)
 // ownerDisconnection reports if the route manager cannot reach an owner that once requested a table.
 func (s *Messages) ownerDisconnection(ctx context.Context, v *fsm.View, owner string) []string {
 	app := sender.Resolve(v, nil, owner).Record
-	if s.Apps == nil || app.Name == "" || app.Dialed {
+	if app.Name == "" || app.Dialed {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownerCheckTime)

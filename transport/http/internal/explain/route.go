@@ -218,9 +218,6 @@ func (s *Messages) explainTopic(v *fsm.View, name string) []string {
 
 // explainSkipped describes which endpoints of a round-robin group this node avoids, and why.
 func (s *Messages) explainSkipped(v *fsm.View, group []string) (why []string) {
-	if s.Endpoints == nil {
-		return nil
-	}
 	healthy := func(m string) bool { return !v.Distribution.IsDead(m) && s.Endpoints.PassedOver(m) == "" }
 	hasHealthy, node := slices.ContainsFunc(group, healthy), s.Cluster.ID()
 	for _, member := range group {

@@ -12,9 +12,9 @@ import (
 	"floe/transport/internal/appaddr"
 )
 
-// resolveSender identifies the sender that a user has named, if any. apps may be nil.
+// resolveSender identifies the sender that a user has named, if any.
 func resolveSender(ctx context.Context, v *fsm.View, apps Apps, given string) sender.Match {
-	if given == "" || apps == nil {
+	if given == "" {
 		return sender.Resolve(v, nil, given)
 	}
 

@@ -33,7 +33,7 @@ type Peers interface {
 // Cluster passes each request to the node that has the file.
 type Cluster struct {
 	Local Node
-	Peers Peers // nil if there are no other nodes
+	Peers Peers
 	// WireError gives an error its kind.
 	WireError func(error) *api.Error
 }
@@ -95,9 +95,6 @@ func (c *Cluster) call(ctx context.Context, method string, s Selection) (out rep
 	}
 	if s.Node == c.Local.ID {
 		return c.serve(ctx, method, r), nil
-	}
-	if c.Peers == nil {
-		return out, errors.ErrUnsupported
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
