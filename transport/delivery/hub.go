@@ -38,6 +38,7 @@ type Confirm func(ctx context.Context, proxy []byte) (reachable, asked bool)
 // Tap receives the events that native (connection-scoped) subscribers on any node may want. Publishers call its
 // methods, which must be fast, must not block, and must be safe for concurrent use.
 type Tap interface {
+	bundlingSink
 	// Wants reports whether the topic has any such subscriber.
 	Wants(id topics.ID) bool
 	// Push passes on an event that was published on the topic or reached it over a link.
@@ -119,7 +120,7 @@ type Hub struct {
 	reaper   *reaper
 	discards discardQueue
 	taps     []Tap
-	sink     Sink
+	sink     bundlingSink
 	topics   sync.Map // topics.ID -> *Topic
 	names    nameCache
 
@@ -171,13 +172,10 @@ func New(config Config) *Hub {
 // Budget returns the budget of the hub's queues. Taps use it for their queues too.
 func (h *Hub) Budget() *Budget { return h.budget }
 
-// Tap registers a tap. Call it before the first event is published. A tap that implements [Sink] also becomes the hub's
-// sink.
+// Tap registers a tap, which also becomes the hub's sink. Call it before the first event is published.
 func (h *Hub) Tap(t Tap) {
 	h.taps = append(h.taps, t)
-	if s, ok := t.(Sink); ok {
-		h.sink = s
-	}
+	h.sink = t
 }
 
 // NewEvent calls the function [NewEvent], and applies Config.StrictCost.

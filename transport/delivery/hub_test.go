@@ -525,6 +525,7 @@ func TestDrain(t *testing.T) {
 }
 
 type fakeTap struct {
+	noSink
 	mu  sync.Mutex
 	got map[topics.ID]int
 }

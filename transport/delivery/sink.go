@@ -12,35 +12,22 @@ import (
 type Sink interface {
 	// Put is called by the publisher for each topic that an event reaches. It must not keep the event. It may wait for
 	// the spool only if wait is set.
-	Put(id topics.ID, name string, ev *Event, b *Burst, wait bool)
+	//
+	// It leaves out the queue groups in except, which get the event from their backlogs. except comes from the fan-out
+	// that queued the event, so that a concurrent declaration neither doubles nor loses it.
+	Put(except []string, id topics.ID, name string, ev *Event, b *Burst, wait bool)
 }
 
-// bundlingSink is a Sink that takes many events at once, without an [Event] for each.
+// bundlingSink is a Sink that also takes many events at once, without an [Event] for each.
 type bundlingSink interface {
+	Sink
 	PutAll(id topics.ID, name string, events []proto.Event, b *Burst)
-}
-
-// groupSink is a Sink with queue groups.
-type groupSink interface {
-	// PutExcept is like Put, but leaves out the named queue groups, which get the event from their backlogs.
-	PutExcept(groups []string, id topics.ID, name string, ev *Event, b *Burst, wait bool)
-}
-
-// putExcept passes an event to a sink. groups comes from the fan-out that queued the event, so that a concurrent declaration
-// neither doubles nor loses it.
-func putExcept(sink Sink, groups []string, id topics.ID, name string, ev *Event, b *Burst, wait bool) {
-	if groups != nil {
-		if s, ok := sink.(groupSink); ok {
-			s.PutExcept(groups, id, name, ev, b, wait)
-			return
-		}
-	}
-	sink.Put(id, name, ev, b, wait)
 }
 
 type noSink struct{}
 
-func (noSink) Put(topics.ID, string, *Event, *Burst, bool) {}
+func (noSink) Put([]string, topics.ID, string, *Event, *Burst, bool) {}
+func (noSink) PutAll(topics.ID, string, []proto.Event, *Burst)       {}
 
 // Lookup is like [Hub.Topic]. It also reports whether an event published now would reach only the sink, and only under
 // this name. A publisher that has its own sink can then skip building an [Event], and call [Topic.CountPublished]
@@ -67,13 +54,12 @@ func (t *Topic) isObserved() bool {
 // DeliverToSink is like [Topic.Deliver] for each of the events, if they would reach only the sink. Otherwise it does nothing,
 // and reports false. Each event must have an encapsulation.
 func (t *Topic) DeliverToSink(events []proto.Event, b *Burst) bool {
-	sink, bundles := t.hub.sink.(bundlingSink)
 	f := t.current()
-	if !bundles || f.durable || len(f.own) > 0 || t.isObserved() {
+	if f.durable || len(f.own) > 0 || t.isObserved() {
 		return false
 	}
 	t.arrived.Add(uint64(len(events)))
-	sink.PutAll(t.id, t.name, events, b)
+	t.hub.sink.PutAll(t.id, t.name, events, b)
 	return true
 }
 

@@ -82,13 +82,13 @@ func (t *Topic) publish(f *fanout, ev *Event, b *Burst, sink Sink) {
 	t.published.Add(1)
 	record := t.beginRecord(f, ev, Published)
 	t.deliver(f, ev, now, b, record)
-	putExcept(sink, f.groups, t.id, t.name, ev, b, true)
+	sink.Put(f.groups, t.id, t.name, ev, b, true)
 	for i := range f.hops {
 		if hop := &f.hops[i]; topics.Passes(hop.cost, ev.Cost) {
 			record.cross(i)
 			t.pass(hop, ev, now, b, record)
 			if hop.target != 0 {
-				putExcept(sink, hop.groups, hop.target, f.plan.Hops[i].Target.Name, ev, b, true)
+				sink.Put(hop.groups, hop.target, f.plan.Hops[i].Target.Name, ev, b, true)
 			}
 		}
 	}
@@ -145,7 +145,7 @@ func (t *Topic) arrive(ev *Event, b *Burst, came Came) *Event {
 	t.arrived.Add(1)
 	record := t.beginRecord(f, ev, came)
 	t.deliver(f, ev, t.hub.budget.Now(), b, record)
-	putExcept(t.hub.sink, f.groups, t.id, t.name, ev, b, came != AsMessage)
+	t.hub.sink.Put(f.groups, t.id, t.name, ev, b, came != AsMessage)
 	record.end()
 	return ev
 }

@@ -166,12 +166,8 @@ func (p *publisher) Answer(name []byte, m Msg) {
 // messageSink is a delivery.Sink that routes the original message instead of the event converted from it.
 type messageSink publisher
 
-func (p *messageSink) Put(id topics.ID, name string, ev *delivery.Event, b *delivery.Burst, wait bool) {
-	p.PutExcept(nil, id, name, ev, b, wait)
-}
-
-// PutExcept counts a durable queue group as reached. After "no responders", a requester would publish the event again.
-func (p *messageSink) PutExcept(groups []string, id topics.ID, name string, _ *delivery.Event, _ *delivery.Burst, _ bool) {
+// Put counts a durable queue group as reached. After "no responders", a requester would publish the event again.
+func (p *messageSink) Put(groups []string, id topics.ID, name string, _ *delivery.Event, _ *delivery.Burst, _ bool) {
 	p.router.reached = p.router.reached || groups != nil
 	if p.router.native.subjects.Len() > 0 {
 		p.target = subject.Append(p.target[:0], name)

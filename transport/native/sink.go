@@ -18,13 +18,9 @@ type eventRouter struct {
 
 var eventRouters = sync.Pool{New: func() any { return new(eventRouter) }}
 
-// Put offers an event to the subscriptions that match its topic; see [delivery.Sink].
-func (n *Native) Put(id topics.ID, name string, ev *delivery.Event, b *delivery.Burst, wait bool) {
-	n.PutExcept(nil, id, name, ev, b, wait)
-}
-
-// PutExcept is like [Native.Put], but leaves out the named durable queue groups.
-func (n *Native) PutExcept(groups []string, id topics.ID, name string, ev *delivery.Event, b *delivery.Burst, wait bool) {
+// Put offers an event to the subscriptions that match its topic, except for the named durable queue groups; see
+// [delivery.Sink].
+func (n *Native) Put(groups []string, id topics.ID, name string, ev *delivery.Event, b *delivery.Burst, wait bool) {
 	if n.subjects.Len() == 0 {
 		return
 	}

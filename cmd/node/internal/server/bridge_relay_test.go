@@ -46,7 +46,7 @@ func TestEventsAndMessagesThroughTheRelay(t *testing.T) {
 	r := relay.New(relay.Config{Group: g, Publish: b.arrive, Source: "floe:4560"})
 	b.send, b.deliver = r.Send, hub.DeliverMessage
 	events := make(chan string, 10)
-	hub.Tap(channelTap(events))
+	hub.Tap(channelTap{events: events})
 	var served sync.WaitGroup
 	served.Go(func() {
 		if err := r.ServeTopics(atTopics); err != nil {
@@ -90,11 +90,14 @@ func TestEventsAndMessagesThroughTheRelay(t *testing.T) {
 }
 
 // channelTap sends the topic and payload of each event to a channel.
-type channelTap chan<- string
+type channelTap struct {
+	noSink
+	events chan<- string
+}
 
 func (channelTap) Wants(topics.ID) bool { return true }
 func (l channelTap) Push(id topics.ID, ev *delivery.Event) {
 	tap := recordingTap{}
 	tap.Push(id, ev)
-	l <- tap.got[0]
+	l.events <- tap.got[0]
 }

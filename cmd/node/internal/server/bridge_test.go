@@ -130,8 +130,17 @@ func newCluster(t *testing.T, ops ...fsm.Op) *fakecluster.Cluster {
 	return c
 }
 
+// noSink gives a tap the methods of a sink without subscribers.
+type noSink struct{}
+
+func (noSink) Put([]string, topics.ID, string, *delivery.Event, *delivery.Burst, bool) {}
+func (noSink) PutAll(topics.ID, string, []proto.Event, *delivery.Burst)                {}
+
 // recordingTap records the topic and payload of each event.
-type recordingTap struct{ got []string }
+type recordingTap struct {
+	noSink
+	got []string
+}
 
 func (l *recordingTap) Wants(topics.ID) bool { return true }
 func (l *recordingTap) Push(id topics.ID, ev *delivery.Event) {

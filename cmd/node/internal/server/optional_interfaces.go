@@ -6,10 +6,8 @@ import (
 
 	"floe/cluster"
 	"floe/transport/certs"
-	"floe/transport/delivery"
 	"floe/transport/ice"
 	iceserver "floe/transport/ice/server"
-	"floe/transport/native"
 	"floe/transport/socket"
 	"floe/transport/wire"
 )
@@ -39,6 +37,5 @@ var (
 	_ interface{ CloseRead() error }  = (*socket.Conn)(nil)
 
 	// The protocol adapters.
-	_ delivery.Sink        = (*native.Native)(nil)
 	_ iceserver.Replicated = (*ice.Face)(nil)
 )
