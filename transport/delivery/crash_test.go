@@ -49,6 +49,8 @@ func (o *pollingOpener) Subscriber(r *Receiver, t *topics.Topic, s *topics.Subsc
 	return pollingSender{o.flushDelay, &o.note, s.Identity.Name == "small"}
 }
 
+func (*pollingOpener) HandoverNote(string) []byte { return nil }
+
 func (o *pollingOpener) Link(r *Receiver, t *topics.Topic, l *topics.Link) Sender {
 	o.receivers.Store(t.Name+"/link "+l.Remote.Identity.Name, r)
 	return pollingSender{note: &o.note}

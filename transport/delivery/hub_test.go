@@ -77,6 +77,8 @@ func (o *fakeOpener) Subscriber(r *Receiver, t *topics.Topic, s *topics.Subscrip
 	return o.open(r, t.Name, s.Identity.Name)
 }
 
+func (*fakeOpener) HandoverNote(string) []byte { return nil }
+
 func (o *fakeOpener) Link(r *Receiver, t *topics.Topic, l *topics.Link) Sender {
 	return o.open(r, t.Name, l.Remote.Identity.Name)
 }

@@ -78,6 +78,8 @@ func (n *modelNode) Subscriber(r *Receiver, _ *topics.Topic, s *topics.Subscript
 	return n.open(r, s.Identity)
 }
 
+func (*modelNode) HandoverNote(string) []byte { return nil }
+
 func (n *modelNode) Link(r *Receiver, _ *topics.Topic, l *topics.Link) Sender {
 	return n.open(r, l.Remote.Identity)
 }

@@ -18,6 +18,8 @@ type discard struct{}
 func (discard) Subscriber(r *Receiver, _ *topics.Topic, _ *topics.Subscription) Sender {
 	return &discarder{r: r}
 }
+func (discard) HandoverNote(string) []byte { return nil }
+
 func (discard) Link(r *Receiver, _ *topics.Topic, _ *topics.Link) Sender { return &discarder{r: r} }
 
 type discarder struct {

@@ -15,6 +15,8 @@ type idleOpener struct{}
 func (idleOpener) Subscriber(*Receiver, *topics.Topic, *topics.Subscription) Sender {
 	return noSender{}
 }
+func (idleOpener) HandoverNote(string) []byte { return nil }
+
 func (idleOpener) Link(*Receiver, *topics.Topic, *topics.Link) Sender { return noSender{} }
 
 func TestRemovalsCloseExactlyTheirReceiversAndCounters(t *testing.T) {

@@ -66,14 +66,13 @@ type rechecker interface {
 	Recheck()
 }
 
-// handoverNoter is an [Opener] whose links need a note on each event that another node sends for them.
-type handoverNoter interface{ HandoverNote(cluster string) []byte }
-
 // Opener creates senders. Even an unusable subscription or link gets one, which calls [Receiver.Fail] on Ready. The
 // methods must not block and must not call back into the receiver.
 type Opener interface {
 	Subscriber(r *Receiver, t *topics.Topic, s *topics.Subscription) Sender
 	Link(r *Receiver, t *topics.Topic, l *topics.Link) Sender
+	// HandoverNote returns the note for each event to a cluster that another node sends in place of this one.
+	HandoverNote(cluster string) []byte
 }
 
 // Class is the kind of a delivery failure.

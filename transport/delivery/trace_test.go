@@ -101,6 +101,8 @@ func (o *manualOpener) Subscriber(r *Receiver, _ *topics.Topic, _ *topics.Subscr
 	o.r = r
 	return noSender{}
 }
+func (*manualOpener) HandoverNote(string) []byte { return nil }
+
 func (o *manualOpener) Link(r *Receiver, _ *topics.Topic, _ *topics.Link) Sender {
 	o.r = r
 	return noSender{}

@@ -216,11 +216,10 @@ func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parc
 
 // addNotes gives the events for another cluster this node's note, unless they have that of an earlier giver.
 func (h *Hub) addNotes(events []*Event, cluster string) {
-	noter, ok := h.config.Opener.(handoverNoter)
-	if !ok || cluster == "" {
+	if cluster == "" {
 		return
 	}
-	note := noter.HandoverNote(cluster)
+	note := h.config.Opener.HandoverNote(cluster)
 	for i, ev := range events {
 		if _, earlier := ev.Split(); earlier == nil {
 			events[i] = ev.WithNote(note)

@@ -111,6 +111,8 @@ func (n *windowRun) Subscriber(r *Receiver, t *topics.Topic, _ *topics.Subscript
 	return s
 }
 
+func (*windowRun) HandoverNote(string) []byte { return nil }
+
 func (n *windowRun) Link(r *Receiver, t *topics.Topic, _ *topics.Link) Sender {
 	return n.Subscriber(r, t, nil)
 }

@@ -32,6 +32,8 @@ func (senders) Subscriber(r *delivery.Receiver, _ *topics.Topic, s *topics.Subsc
 	return &sender{r, s.Identity.Name == "slow"}
 }
 
+func (senders) HandoverNote(string) []byte { return nil }
+
 func (senders) Link(r *delivery.Receiver, _ *topics.Topic, _ *topics.Link) delivery.Sender {
 	return &sender{r, false}
 }

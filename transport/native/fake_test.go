@@ -53,6 +53,8 @@ func (noIceOpener) Subscriber(*delivery.Receiver, *topics.Topic, *topics.Subscri
 	panic("no Ice subscribers here")
 }
 
+func (noIceOpener) HandoverNote(string) []byte { return nil }
+
 func (noIceOpener) Link(*delivery.Receiver, *topics.Topic, *topics.Link) delivery.Sender {
 	panic("no Ice links here")
 }

@@ -47,6 +47,8 @@ func (n *groupNode) Subscriber(r *delivery.Receiver, t *topics.Topic, s *topics.
 	return sender
 }
 
+func (*groupNode) HandoverNote(string) []byte { return nil }
+
 func (*groupNode) Link(*delivery.Receiver, *topics.Topic, *topics.Link) delivery.Sender { return nil }
 
 func startGroupCluster(t *testing.T, nodes int, retry time.Duration) *groupCluster {

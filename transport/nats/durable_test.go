@@ -36,6 +36,8 @@ func (n *durableNode) Subscriber(r *delivery.Receiver, t *topics.Topic, s *topic
 	return n.native.GroupSender(r, t.Name, s.Group)
 }
 
+func (*durableNode) HandoverNote(string) []byte { return nil }
+
 func (*durableNode) Link(*delivery.Receiver, *topics.Topic, *topics.Link) delivery.Sender {
 	return stalledSenders{}
 }

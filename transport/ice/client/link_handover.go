@@ -81,7 +81,7 @@ func (c *Client) ownPath(cluster string) linkPath {
 	return linkPath{node: c.config.Origin, home: c.homes.get(cluster)}
 }
 
-// HandoverNote returns the note for this node's events to another cluster. Package delivery adds it in a hand-over.
+// HandoverNote returns the note for this node's events to another cluster. It implements [delivery.Opener].
 func (c *Client) HandoverNote(cluster string) []byte { return c.ownPath(cluster).note() }
 
 // Cluster returns the id of the floe cluster that the link leads to, or "". It takes no lock.

@@ -25,5 +25,4 @@ var (
 	_ interface{ Recall() }                      = (*link)(nil)
 	_ interface{ Recheck() }                     = (*link)(nil)
 	_ interface{ NoteDoubts([]*delivery.Event) } = (*link)(nil)
-	_ interface{ HandoverNote(string) []byte }   = (*Client)(nil)
 )

@@ -72,7 +72,7 @@ func (n *Node) makeDelivery() error {
 	return nil
 }
 
-// openers is the [delivery.Opener] of a node. It embeds the Ice client, so that the hub finds that client's optional methods.
+// openers is the [delivery.Opener] of a node. It leaves all but queue groups to the Ice client.
 type openers struct {
 	*client.Client
 	node *Node
