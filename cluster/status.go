@@ -36,8 +36,8 @@ type MemberInfo struct {
 	// Applied is the node's applied index, or 0 if it is unknown.
 	Applied  uint64 `json:"applied_index"`
 	Draining bool   `json:"draining,omitempty"`
-
-	tooOld bool
+	// TooOld is set if the node's release does not support the cluster's version.
+	TooOld bool `json:"-"`
 }
 
 // Members polls all nodes of the cluster concurrently and lists them, sorted by id. It needs no leader, and takes at
@@ -83,7 +83,7 @@ func (n *Node) pollMembers(ctx context.Context) (members []MemberInfo, failed ma
 				m.Role = "follower"
 			}
 			m.Applied, m.Draining, m.Incarnation = h.Applied, h.Draining, h.Incarnation
-			m.tooOld = h.IsTooOld()
+			m.TooOld = h.Supports < max(view.Version, fsm.OldestPeer)
 			m.Voter = m.Voter && !h.Idle() // the local view may predate the node's removal
 		}
 		all[id] = m
@@ -176,7 +176,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		Members: members, Findings: n.Findings(),
 	}
 	for _, m := range s.Members {
-		if m.tooOld {
+		if m.TooOld {
 			s.Findings.Add(finding.Node, fmt.Sprintf("node %s runs floe %s, which is too old to follow this cluster; "+
 				"restart it on this release", m.ID, m.Version))
 		}

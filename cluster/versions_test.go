@@ -45,7 +45,7 @@ func TestStatusNamesAMemberThatIsTooOld(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		leader, old := c.Leader(), c.Follower()
-		for supports, want := range map[uint32]int{fsm.OldestPeer - 1: 1, fsm.OldestPeer: 0} {
+		for supports, want := range map[uint32]int{fsm.OldestPeer - 1: 1, fsm.OldestPeer: 1, fsm.ProgramVersion: 0} {
 			old.RewriteHello(func(h *cluster.Hello) { h.Supports, h.Program = supports, "v0.x" })
 			got := leader.Status(t.Context()).Problems
 			if len(got) != want || want == 1 && !strings.HasPrefix(got[0], "node "+old.Name+" runs floe v0.x, which is too old") {

@@ -5,14 +5,11 @@ import (
 	"floe/fsm"
 )
 
-// IsTooOld reports whether the sender runs a release that this one cannot work with.
-func (h Hello) IsTooOld() bool { return h.Supports < fsm.OldestPeer }
-
 // CheckReleases returns an error if the sender of a hello is too old, and still takes part in a cluster or waits for one.
 // A node that has halted does not: it has met the entry that raised the cluster version.
 func CheckReleases(hellos ...Hello) error {
 	for _, h := range hellos {
-		if h.IsTooOld() && !h.Halted && !h.Idle() {
+		if h.Supports < fsm.OldestPeer && !h.Halted && !h.Idle() {
 			return rpc.Refuse(rpc.CodeVersion, "node %s at %s runs floe %s, and this release runs only beside v0.11.0 or later. "+
 				"Stop all nodes and start them on this release, or first upgrade them one by one to v0.13.0", h.ID, h.Address, h.Program)
 		}

@@ -143,7 +143,7 @@ func (f nodesAPI) addReports(out *api.Status, problems []api.StatusFinding, memb
 			r.Lag = highest - r.AppliedIndex
 		}
 		out.Nodes = append(out.Nodes, r)
-		if m.ID == out.Node {
+		if m.ID == out.Node || m.TooOld { // it has a problem already, and its own would advise skipping the raise
 			continue
 		}
 		problems = addProblemsOf(problems, r)
