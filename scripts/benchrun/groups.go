@@ -11,7 +11,7 @@ const groupsSuite, groupName = "groups", "workers"
 
 func init() {
 	suites[groupsSuite] = suite{
-		usage: "scripts/bench groups: durable queue groups with nats.go on both sides, compared with JetStream\n",
+		usage:   "scripts/bench groups: durable queue groups with nats.go on both sides, compared with JetStream\n",
 		rows:    groupRows,
 		prepare: (*bench).prepareNATS,
 	}

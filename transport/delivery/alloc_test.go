@@ -14,7 +14,7 @@ func TestPublishAllocatesNothing(t *testing.T) {
 	for i := range 8 {
 		g.subscribe("a", fmt.Sprint(i))
 	}
-	h := start(t, Config{Group: g, Opener: discard{}})
+	h := start(t, Config{Cluster: g, Opener: discard{}})
 	topic, ev := h.Topic("a"), event("x", nil)
 	topic.Publish(ev, nil)
 	if got := testing.AllocsPerRun(100, func() { topic.Publish(ev, nil) }); got != 0 {

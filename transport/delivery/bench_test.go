@@ -61,7 +61,7 @@ func BenchmarkFanOut(b *testing.B) {
 			}
 			budget := NewBudget(BudgetConfig{SpoolDir: b.TempDir(), SpoolBytes: 1 << 30, Sync: time.Second})
 			defer budget.Close()
-			topic := New(Config{Group: g, Opener: promptOpener{}, Budget: budget}).Topic("a")
+			topic := New(Config{Cluster: g, Opener: promptOpener{}, Budget: budget}).Topic("a")
 			request, burst := &proto.Request{Tail: make([]byte, 256)}, new(Burst)
 			topic.Alive()
 			defer reportCPU(b)()

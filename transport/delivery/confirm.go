@@ -68,7 +68,7 @@ func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, suspects
 }
 
 func (h *Hub) hasOtherVoters() bool {
-	return slices.ContainsFunc(h.group.View().Servers, func(s fsm.Server) bool { return s.Voter && s.ID != h.config.Node })
+	return slices.ContainsFunc(h.cluster.View().Servers, func(s fsm.Server) bool { return s.Voter && s.ID != h.config.Node })
 }
 
 func (p *reaper) markConfirmed(r *Receiver, f Failure) {

@@ -32,7 +32,7 @@ func TestManyDeadSubscribersAreRemoved(t *testing.T) {
 				for i := range 6 {
 					o.setFail(fmt.Sprint(i), &Failure{Unreachable, fmt.Errorf("connect: %w", c.cause)})
 				}
-				h := start(t, Config{Group: g, Opener: o, Confirm: func(context.Context, []byte) (bool, bool) {
+				h := start(t, Config{Cluster: g, Opener: o, Confirm: func(context.Context, []byte) (bool, bool) {
 					time.Sleep(time.Millisecond) // until all have failed
 					return false, true
 				}})

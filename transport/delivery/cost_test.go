@@ -11,7 +11,7 @@ func TestStrictCostCountsWhatIsNoIntegerAsZero(t *testing.T) {
 		g.create("a", "b")
 		g.link("a", "b", 1)
 		g.subscribe("b", "s")
-		h := start(t, Config{Group: g, Opener: o, StrictCost: strict})
+		h := start(t, Config{Cluster: g, Opener: o, StrictCost: strict})
 		for _, cost := range []string{"1", "2", "2.0", "5x", "4294967301"} {
 			h.Topic("a").Publish(event(cost, map[string]string{"cost": cost}), nil)
 		}

@@ -54,7 +54,7 @@ func (h *Hub) reportDiscards() {
 	if len(pending) == 0 {
 		return
 	}
-	changes, _ := h.group.View().History.After(0)
+	changes, _ := h.cluster.View().History.After(0)
 	past := pastRemovalsIn(changes)
 	for _, d := range pending {
 		from := party{kind: "subscriber", topic: d.Topic, name: d.Receiver}

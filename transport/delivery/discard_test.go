@@ -80,14 +80,14 @@ func TestDiscardedBacklogIsReportedWithItsCause(t *testing.T) {
 		virtual.Test(t, func(t *testing.T) {
 			g, c, disk := &replayingGroup{fakeGroup: retryForeverGroup("s")}, syncedConfig(t), crashfs.New()
 			var running, restarted discards
-			h := start(t, Config{Group: g, Opener: &pollingOpener{}, Budget: openBudgetOn(t, c, disk), Discarded: running.add})
+			h := start(t, Config{Cluster: g, Opener: &pollingOpener{}, Budget: openBudgetOn(t, c, disk), Discarded: running.add})
 			syncedRun{Hub: h}.publish("a", 0, 7, 8)
 			time.Sleep(c.Sync)
 			copied := disk.Crash(nil)
 			change(g)
 			h.sweep()
 			running.expect(t, 7, cause)
-			start(t, Config{Group: g, Opener: &pollingOpener{}, Budget: openBudgetOn(t, c, copied), Discarded: restarted.add}).Resume()
+			start(t, Config{Cluster: g, Opener: &pollingOpener{}, Budget: openBudgetOn(t, c, copied), Discarded: restarted.add}).Resume()
 			restarted.expect(t, 7, cause)
 			for _, d := range []*crashfs.FS{disk, copied} {
 				eventually(t, "the spool is empty", func() bool { files, _ := d.List(); return len(files) == 0 })
@@ -109,7 +109,7 @@ func TestResumedSubscriberHasTimeToAppear(t *testing.T) {
 			o, refused := newOpener(), errors.New("refused")
 			o.setFail("s", &Failure{Err: refused})
 			h := start(t, Config{
-				Group: g, Opener: o, Budget: openBudgetOn(t, c, disk.Crash(nil)), ResumeGrace: 20 * time.Second, Discarded: discarded.add,
+				Cluster: g, Opener: o, Budget: openBudgetOn(t, c, disk.Crash(nil)), ResumeGrace: 20 * time.Second, Discarded: discarded.add,
 			})
 			h.Resume()
 			time.Sleep(5 * time.Second)

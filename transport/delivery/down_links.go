@@ -21,7 +21,7 @@ func (h *Hub) downLinks() (problems finding.List) {
 		return nil
 	}
 
-	graph := h.config.Group.View().Graph
+	graph := h.config.Cluster.View().Graph
 	var addresses icelink.Addresses
 	bySite := map[site][]*Receiver{}
 	for _, r := range h.receivers() {

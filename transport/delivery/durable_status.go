@@ -42,7 +42,7 @@ func (r *Receiver) ailment() ailment {
 }
 
 func (h *Hub) ailments() (all []ailment) {
-	if h.failing.Load() == 0 && len(h.group.View().Policies) == 0 {
+	if h.failing.Load() == 0 && len(h.cluster.View().Policies) == 0 {
 		return nil
 	}
 	for _, r := range h.receivers() {
@@ -74,7 +74,7 @@ func (a ailment) String() string {
 	if retry := a.Retry(); retry > 0 {
 		next = fmt.Sprintf("the event is set aside after %s", fsm.Policy{Retry: retry})
 	}
-	next += retryAdvice(a.hub.group.View(), a.name)
+	next += retryAdvice(a.hub.cluster.View(), a.name)
 	return fmt.Sprintf("%s keeps failing on an event, and later ones wait: %q; %s", who, fmt.Sprint(a.cause), next)
 }
 
@@ -140,7 +140,7 @@ func (h *Hub) failedProblems() finding.List {
 
 // spoolProblems explains why durable topics refuse events for lack of a spool or of space in it.
 func (h *Hub) spoolProblems() (problems finding.List) {
-	v, store := h.group.View(), h.budget.store
+	v, store := h.cluster.View(), h.budget.store
 	isDurable := func(p fsm.Policy) bool { return p.Durable }
 	if h.budget.config.SpoolBytes == 0 && slices.ContainsFunc(v.Policies, isDurable) {
 		return finding.Of(finding.Spool, "the spool is off, so durable topics refuse events; set --spool-bytes")

@@ -151,7 +151,7 @@ func TestDurableTopicRefusesWhatItCannotDeliver(t *testing.T) {
 		if time.Sleep(2 * time.Minute); len(run.Problems()) > 0 {
 			t.Errorf("problems = %s", run.Problems())
 		}
-		noSpool := start(t, Config{Group: run.g, Opener: newOpener()})
+		noSpool := start(t, Config{Cluster: run.g, Opener: newOpener()})
 		err := noSpool.Topic("a").PublishAndConfirm(t.Context(), event("e", nil))
 		if !errors.Is(err, ErrNotAccepted) || !strings.Contains(noSpool.Problems()[0], "--spool-bytes") {
 			t.Errorf("without a spool: %v, %s", err, noSpool.Problems())
@@ -196,7 +196,7 @@ func TestUnreachableDurableSubscriberIsKeptAndThenRemovedWithItsCount(t *testing
 			g.create("a")
 			g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: c.retry})
 			o.setFail("s", &Failure{Class: c.class, Err: errors.New("down")})
-			h := start(t, Config{Group: g, Opener: o, Budget: openBudgetOn(t, syncedConfig(t), crashfs.New()),
+			h := start(t, Config{Cluster: g, Opener: o, Budget: openBudgetOn(t, syncedConfig(t), crashfs.New()),
 				Discarded: func(d Discard) { discards <- d }})
 			began := time.Now()
 			h.Topic("a").Publish(event("1", nil), nil) // the policy arrives before the removal is proposed

@@ -11,7 +11,7 @@ import (
 // The record of an ended policy expires by the wall clock, which also advances while the cluster is off, and can jump. So
 // once it has expired, the other nodes are asked. One that has such events counts the policy's Keep in running time.
 func (h *Hub) coveredByPolicy(ctx context.Context, receivers map[*Receiver]Failure) map[uint64]bool {
-	v, now := h.group.View(), time.Now().UnixNano()
+	v, now := h.cluster.View(), time.Now().UnixNano()
 	covered := map[uint64]bool{}
 	var expired []uint64
 	for r := range receivers {

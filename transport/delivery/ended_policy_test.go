@@ -22,7 +22,7 @@ func failAfterThePolicy(t *testing.T, g *fakeGroup, class Class, l Limits) *fake
 	g.dropPolicy()
 	o := newOpener()
 	o.setFail("s", &Failure{class, errors.New("down")})
-	h := start(t, Config{Group: g, Opener: o, Queue: l})
+	h := start(t, Config{Cluster: g, Opener: o, Queue: l})
 	for range 3 {
 		h.Topic("a").Publish(event("later", nil), nil)
 	}
@@ -71,7 +71,7 @@ func TestEndedPolicyDelaysRemovalsOnlyForItsTopicsAndItsKeep(t *testing.T) {
 			g.subscribe("b", "s")
 			o.setFail("s", &Failure{Unreachable, errors.New("down")})
 			g.setPolicy(fsm.Policy{Durable: true, Keep: kept})
-			h := start(t, Config{Group: g, Opener: o, Interval: time.Second})
+			h := start(t, Config{Cluster: g, Opener: o, Interval: time.Second})
 			g.dropPolicy()
 			h.Topic("a").Publish(event("x", nil), nil)
 			g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "other", Durable: true}})
@@ -97,7 +97,7 @@ func TestDurableSerialsCountsABacklogUntilItIsDelivered(t *testing.T) {
 		run.acknowledged("a", 0, 1)
 		serial := run.subscriber().serial
 		budget := openBudgetOn(t, BudgetConfig{SpoolDir: "spool", SpoolBytes: 1 << 20, Sync: time.Second}, run.disk.Crash(nil))
-		notResumed := start(t, Config{Group: run.g, Opener: newOpener(), Budget: budget})
+		notResumed := start(t, Config{Cluster: run.g, Opener: newOpener(), Budget: budget})
 		for _, h := range []*Hub{run.Hub, notResumed} {
 			if got := h.DurableSerials([]uint64{serial, serial + 1}); !slices.Equal(got, []uint64{serial}) {
 				t.Errorf("got %v, want %d", got, serial)
@@ -127,7 +127,7 @@ func TestNodeThatStartsAfterAPolicyHasEndedWaitsForItsKeep(t *testing.T) {
 			time.Sleep(time.Hour)
 			g.CommitAt(time.Now(), end)
 			time.Sleep(fsm.DefaultKeep - time.Minute)
-			h := start(t, Config{Group: g, Opener: o, Interval: time.Second})
+			h := start(t, Config{Cluster: g, Opener: o, Interval: time.Second})
 			h.Topic("a").Publish(event("x", nil), nil)
 			h.Topic("b").Publish(event("x", nil), nil)
 			time.AfterFunc(time.Second, func() {
@@ -146,7 +146,7 @@ func TestDurableSerialsOmitsAnOrdinaryBacklog(t *testing.T) {
 		g.create("a")
 		g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
 		o.setFail("s", &Failure{Unreachable, errors.New("down")})
-		h := start(t, Config{Group: g, Opener: o})
+		h := start(t, Config{Cluster: g, Opener: o})
 		h.Topic("a").Publish(event("x", nil), nil)
 		time.Sleep(time.Second)
 		waiting, _ := h.Backlog()
@@ -179,7 +179,7 @@ func TestDurableBacklogOutlastsAPolicyThatEndedLongAgoByTheWallClock(t *testing.
 				askHolder := func(_ context.Context, serials []uint64) ([]uint64, bool) {
 					return holder.DurableSerials(serials), true
 				}
-				h := start(t, Config{Group: g, Opener: o, DurableElsewhere: askHolder})
+				h := start(t, Config{Cluster: g, Opener: o, DurableElsewhere: askHolder})
 				h.Topic("a").Publish(event("later", nil), nil)
 				g.expectRemovalIn(t, c.removedIn)
 			})
@@ -198,7 +198,7 @@ func TestSilentMemberKeepsOnlyTheSubscribersThatAPolicyHadCovered(t *testing.T) 
 
 		o.setFail("s", &Failure{Hard, errors.New("down")})
 		noReply := func(context.Context, []uint64) ([]uint64, bool) { return nil, false }
-		h := start(t, Config{Group: g, Opener: o, DurableElsewhere: noReply})
+		h := start(t, Config{Cluster: g, Opener: o, DurableElsewhere: noReply})
 		h.Topic("a").Publish(event("x", nil), nil)
 		h.Topic("b").Publish(event("x", nil), nil)
 		time.Sleep(time.Minute)

@@ -64,7 +64,7 @@ func (h *Hub) failedGroup(a failed.Addressee) (group party, found bool) {
 	if _, ok := topics.GroupName(a.Subscriber); err != nil || !ok {
 		return party{}, false
 	}
-	group = party{kind: "subscriber", topic: a.Topic, name: labelOf(topics.Identity(id))}.resolve(h.group.View())
+	group = party{kind: "subscriber", topic: a.Topic, name: labelOf(topics.Identity(id))}.resolve(h.cluster.View())
 	return group, group.kind == groupKind
 }
 

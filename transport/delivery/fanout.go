@@ -45,7 +45,7 @@ func (f *fanout) subscriber(id topics.Identity) *Receiver { return f.byIdentity(
 // current returns the fan-out for the current graph.
 func (t *Topic) current() *fanout {
 	f := t.fanout.Load()
-	v := t.hub.group.View()
+	v := t.hub.cluster.View()
 	if f == nil || f.policies != policiesOf(v) {
 		return t.compile()
 	}

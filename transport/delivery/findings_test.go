@@ -8,7 +8,7 @@ import (
 )
 
 func TestSetAsideSpoolFilesAreStrandedUntilTheirDirectoryIsGone(t *testing.T) {
-	h := New(Config{Group: newGroup(), Opener: discard{}})
+	h := New(Config{Cluster: newGroup(), Opener: discard{}})
 	dir := t.TempDir()
 	h.budget.health.noteSetAside([]string{dir})
 	if got := h.Findings(); !got.Has(finding.EventsStranded) {

@@ -79,7 +79,7 @@ func (a ailment) describeGroup() string {
 	}
 	next := fmt.Sprintf("such an event is set aside after %s, unless nearly all fail", fsm.Policy{Retry: a.Retry()})
 	if a.Retry() == 0 {
-		next = "a policy with --retry sets such an event aside" + retryAdvice(a.hub.group.View(), a.name)
+		next = "a policy with --retry sets such an event aside" + retryAdvice(a.hub.cluster.View(), a.name)
 	}
 	return fmt.Sprintf("%s keeps failing on %s: %q; %s", who, what, fmt.Sprint(a.cause), next)
 }

@@ -21,8 +21,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Group gives the hub access to the replicated state. *cluster.Node implements it.
-type Group interface {
+// Cluster gives the hub access to the replicated state. *cluster.Node implements it.
+type Cluster interface {
 	// View returns the state of the local replica.
 	View() *fsm.View
 	// Changed returns a channel that is closed at the view's next change.
@@ -45,10 +45,10 @@ type Tap interface {
 	Push(id topics.ID, ev *Event)
 }
 
-// Config configures a [Hub]. Group and Opener are required.
+// Config configures a [Hub]. Cluster and Opener are required.
 type Config struct {
-	Group  Group
-	Opener Opener
+	Cluster Cluster
+	Opener  Opener
 	// Confirm gets a second opinion before an unreachable receiver is removed. If it is nil, this node decides alone.
 	Confirm Confirm
 	// DurableElsewhere returns those of the serials for which another member has a durable backlog, and whether all members
@@ -115,7 +115,7 @@ func (c Config) withDefaults() Config {
 type Hub struct {
 	config   Config
 	log      hclog.Logger
-	group    Group
+	cluster  Cluster
 	budget   *Budget
 	reaper   *reaper
 	discards discardQueue
@@ -130,7 +130,7 @@ type Hub struct {
 
 	mu      sync.Mutex
 	open    map[*Topic]struct{} // topics that have receivers
-	cluster string              // id of the cluster that the receivers belong to
+	lineage string              // id of the cluster that the receivers belong to
 	gone    Counts              // total counts of closed receivers
 
 	removals removals
@@ -159,7 +159,7 @@ var errQueueLimit = errors.New("queue limit reached")
 func New(config Config) *Hub {
 	config = config.withDefaults()
 	h := &Hub{
-		config: config, log: config.Log, group: config.Group, budget: config.Budget, sink: noSink{},
+		config: config, log: config.Log, cluster: config.Cluster, budget: config.Budget, sink: noSink{},
 		open: make(map[*Topic]struct{}), idPrefix: rand.Text()[:16] + "-", policyWork: wake.NewSignal(),
 		removals: newRemovals(), discards: discardQueue{added: wake.NewSignal()},
 	}
@@ -189,7 +189,7 @@ func (h *Hub) NewEvent(tail []byte) (*Event, error) {
 
 // Topic returns the named topic, or nil if it does not exist. It takes no lock. The result stays valid for as long as
 // the topic exists.
-func (h *Hub) Topic(name string) *Topic { return h.handle(h.group.View().Graph.Topic(name)) }
+func (h *Hub) Topic(name string) *Topic { return h.handle(h.cluster.View().Graph.Topic(name)) }
 
 func (h *Hub) handle(t *topics.Topic) *Topic {
 	if t == nil {
@@ -232,7 +232,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	wg.Go(func() { h.checkPolicies(ctx) })
 	wg.Go(func() { h.pruneAfterChanges(ctx) })
 	for ctx.Err() == nil {
-		changed := h.group.Changed()
+		changed := h.cluster.Changed()
 		h.sweep()
 		if wake.On(ctx, changed) {
 			wake.After(ctx, sweepEvery)
@@ -259,10 +259,10 @@ func (h *Hub) sweep() {
 // view returns the current view, after closing the receivers that were removed or belong to another cluster. They
 // would get the next event through their topic's log. h.mu must be held.
 func (h *Hub) view() *fsm.View {
-	v := h.group.View()
-	if lineageOf(v) != h.cluster && v.ClusterID != "" {
+	v := h.cluster.View()
+	if lineageOf(v) != h.lineage && v.ClusterID != "" {
 		h.closeOpen(ErrOtherCluster)
-		h.cluster = lineageOf(v)
+		h.lineage = lineageOf(v)
 	}
 	h.followCopy(v)
 	h.followPolicies(v)
@@ -275,7 +275,7 @@ const pruneEvery = 5 * time.Second
 // pruneAfterChanges calls pruneTopics after each change, but at most once in pruneEvery, until ctx is done.
 func (h *Hub) pruneAfterChanges(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := h.group.Changed()
+		changed := h.cluster.Changed()
 		h.mu.Lock()
 		h.pruneTopics(h.view())
 		h.mu.Unlock()

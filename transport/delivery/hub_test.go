@@ -163,7 +163,7 @@ func TestOneHopAndCost(t *testing.T) {
 	for _, topic := range []string{"a", "b", "c"} {
 		g.subscribe(topic, "s")
 	}
-	h := start(t, Config{Group: g, Opener: o})
+	h := start(t, Config{Cluster: g, Opener: o})
 	h.Topic("a").Publish(event("cheap", map[string]string{"cost": "1"}), nil)
 	h.Topic("a").Publish(event("expensive", map[string]string{"cost": "2"}), nil)
 	h.Topic("b").Deliver(event("linked", nil), nil)
@@ -177,7 +177,7 @@ func TestOneHopAndCost(t *testing.T) {
 func TestHubFollowsSubscriptionChanges(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
-	h := start(t, Config{Group: g, Opener: o})
+	h := start(t, Config{Cluster: g, Opener: o})
 	if h.Topic("b") != nil {
 		t.Error("lookup of an unknown topic succeeded")
 	}
@@ -206,7 +206,7 @@ func TestPublishTo(t *testing.T) {
 	g.create("a")
 	g.subscribe("a", "s")
 	g.subscribe("a", "u")
-	h := start(t, Config{Group: g, Opener: o})
+	h := start(t, Config{Cluster: g, Opener: o})
 	if !h.Topic("a").PublishTo(topics.Identity{Name: "s"}, event("x", nil), nil) {
 		t.Error("PublishTo(s) = false, want true")
 	}
@@ -224,7 +224,7 @@ func TestIdleTopicDoesNotRetainOldView(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
 	g.subscribe("a", "s")
-	h := start(t, Config{Group: g, Opener: o})
+	h := start(t, Config{Cluster: g, Opener: o})
 	a := h.Topic("a")
 	a.Publish(event("x", nil), nil)
 	a.PublishTo(topics.Identity{Name: "s"}, event("x", nil), nil)
@@ -244,7 +244,7 @@ func TestRetryCountZeroIsRemovedAtFirstFailure(t *testing.T) {
 			g.create("a")
 			g.subscribe("a", "s")
 			o.setFail("s", &Failure{class, errors.New("down")})
-			h := start(t, Config{Group: g, Opener: o, ReapEvery: time.Millisecond})
+			h := start(t, Config{Cluster: g, Opener: o, ReapEvery: time.Millisecond})
 			h.Topic("a").Publish(event("x", nil), nil)
 			eventually(t, "the subscriber is removed", func() bool { return !g.subscribed("a", "s") })
 			eventually(t, "its event is counted", func() bool { return h.Stats().Total.Dropped[Removed] == 1 })
@@ -258,7 +258,7 @@ func TestLongRemoteErrorIsTruncated(t *testing.T) {
 	g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
 	cause := errors.New(strings.Repeat("\u00e9", 1<<20))
 	o.setFail("s", &Failure{Unwilling, cause})
-	h := start(t, Config{Group: g, Opener: o, Interval: time.Hour, FirstDelay: time.Hour})
+	h := start(t, Config{Cluster: g, Opener: o, Interval: time.Hour, FirstDelay: time.Hour})
 	h.Topic("a").Publish(event("x", nil), nil)
 	var got string
 	eventually(t, "the failure is recorded", func() bool { got = h.Stats().Topics[0].Receivers[0].LastError; return got != "" })
@@ -276,7 +276,7 @@ func TestBacklogIsDeliveredAfterAnOutage(t *testing.T) {
 		g.create("a")
 		g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
 		o.setFail("s", &Failure{Unreachable, errors.New("down")})
-		h := start(t, Config{Group: g, Opener: o, Interval: 200 * time.Millisecond, FirstDelay: time.Millisecond})
+		h := start(t, Config{Cluster: g, Opener: o, Interval: 200 * time.Millisecond, FirstDelay: time.Millisecond})
 		var want []string
 		for i := range 20 {
 			want = append(want, fmt.Sprint(i))
@@ -300,7 +300,7 @@ func successResetsFailureCount(t *testing.T) {
 	g.create("a")
 	g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "1"})
 	const interval = 200 * time.Millisecond // an outage that lasts this long counts again
-	h := start(t, Config{Group: g, Opener: o, Interval: interval, FirstDelay: time.Millisecond, ReapEvery: time.Millisecond})
+	h := start(t, Config{Cluster: g, Opener: o, Interval: interval, FirstDelay: time.Millisecond, ReapEvery: time.Millisecond})
 	for i := range 5 {
 		o.setFail("s", &Failure{Unreachable, errors.New("down")})
 		h.Topic("a").Publish(event("x", nil), nil)
@@ -332,7 +332,7 @@ func TestSecondOpinion(t *testing.T) {
 			o.setFail("s", &Failure{Unreachable, errors.New("down")})
 			asked := make(chan struct{}, 100)
 			h := start(t, Config{
-				Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Millisecond,
+				Cluster: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Millisecond,
 				Confirm: func(context.Context, []byte) (bool, bool) {
 					asked <- struct{}{}
 					return test.reachable, test.asked
@@ -361,7 +361,7 @@ func TestSecondOpinionIsRetriedAfterTimeout(t *testing.T) {
 		o.setFail("s", &Failure{Unreachable, errors.New("down")})
 		asked := make(chan struct{}, 1000)
 		h := New(Config{
-			Group: g, Opener: o, ReapEvery: time.Millisecond,
+			Cluster: g, Opener: o, ReapEvery: time.Millisecond,
 			Confirm: func(ctx context.Context, _ []byte) (bool, bool) {
 				asked <- struct{}{}
 				<-ctx.Done()
@@ -397,7 +397,7 @@ func TestPartitionedNodeRemovesNoSubscribers(t *testing.T) {
 		}
 		failed := make(chan struct{}) // closed once all have failed; fewer failures do not suggest a partition
 		h := start(t, Config{
-			Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Hour, MaxDelay: time.Hour,
+			Cluster: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Hour, MaxDelay: time.Hour,
 			Confirm: func(context.Context, []byte) (bool, bool) { <-failed; return false, true },
 		})
 		h.Topic("a").Publish(event("x", nil), nil)
@@ -431,7 +431,7 @@ func TestSuspectedPartitionIsAWarningIfAnotherVoterVouches(t *testing.T) {
 			time.Sleep(time.Second) // until all have failed
 			return true, true
 		}
-		h := start(t, Config{Group: g, Opener: o, FirstDelay: time.Hour, MaxDelay: time.Hour, Confirm: vouch})
+		h := start(t, Config{Cluster: g, Opener: o, FirstDelay: time.Hour, MaxDelay: time.Hour, Confirm: vouch})
 		h.Topic("a").Publish(event("x", nil), nil)
 		time.Sleep(10 * time.Second)
 		if found := h.Findings(); len(found) != 1 || len(found.Warnings()) != 1 || !strings.Contains(found[0].Text, "another voter can") {
@@ -447,7 +447,7 @@ func TestFailedRemovalIsRetriedUntilReceiverRecovers(t *testing.T) {
 		g.subscribe("a", "s")
 		g.Fail(errors.New("no quorum"))
 		o.setFail("s", &Failure{Unwilling, errors.New("down")})
-		h := start(t, Config{Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Millisecond, Interval: time.Hour})
+		h := start(t, Config{Cluster: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Millisecond, Interval: time.Hour})
 		h.Topic("a").Publish(event("x", nil), nil)
 		eventually(t, "the removal is proposed again", func() bool { return g.proposals() >= 2 })
 		o.setFail("s", nil)
@@ -465,7 +465,7 @@ func TestFailedRemovalIsNotRequeuedForRecoveredReceiver(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
 	g.subscribe("a", "s")
-	h := start(t, Config{Group: g, Opener: o, ReapEvery: time.Hour})
+	h := start(t, Config{Cluster: g, Opener: o, ReapEvery: time.Hour})
 	h.Topic("a").Publish(event("x", nil), nil)
 	for _, r := range h.receivers() {
 		h.reaper.postpone(map[*Receiver]Failure{r: {Unwilling, errors.New("down")}})
@@ -489,7 +489,7 @@ func TestQueuePolicies(t *testing.T) {
 			g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
 			o.setFail("s", &Failure{Unreachable, errors.New("down")})
 			h := start(t, Config{
-				Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Hour, MaxDelay: time.Hour, Interval: time.Hour * 5,
+				Cluster: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Hour, MaxDelay: time.Hour, Interval: time.Hour * 5,
 				Queue: Limits{Events: 100, Policy: test.policy},
 			})
 			for i := range 300 {
@@ -513,7 +513,7 @@ func TestDrain(t *testing.T) {
 		g, o := newGroup(), newOpener()
 		g.create("a")
 		g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
-		h := start(t, Config{Group: g, Opener: o, FirstDelay: time.Hour, MaxDelay: time.Hour, Interval: 5 * time.Hour})
+		h := start(t, Config{Cluster: g, Opener: o, FirstDelay: time.Hour, MaxDelay: time.Hour, Interval: 5 * time.Hour})
 		h.Topic("a").Publish(event("x", nil), nil)
 		if left := h.Drain(context.Background()); left != 0 {
 			t.Errorf("got %d left, want 0", left)
@@ -541,7 +541,7 @@ func TestTapSeesOneHop(t *testing.T) {
 	g.create("a", "b", "c")
 	g.link("a", "b", 1)
 	g.link("b", "c", 0)
-	h := New(Config{Group: g, Opener: o})
+	h := New(Config{Cluster: g, Opener: o})
 	tap := &fakeTap{got: make(map[topics.ID]int)}
 	h.Tap(tap)
 	h.Topic("a").Publish(event("x", nil), nil)
@@ -573,7 +573,7 @@ func TestLinkIsReopenedWhenItsAddressChanges(t *testing.T) {
 			remote := topics.Remote{Identity: topics.Identity{Name: "topic.x"}, Proxy: []byte(address)}
 			g.Commit(fsm.Link{From: "a", Remote: &remote, Cost: cost, Replace: true})
 		}
-		h := start(t, Config{Group: g, Opener: o})
+		h := start(t, Config{Cluster: g, Opener: o})
 		sender := func() *fakeSender {
 			h.Topic("a").Publish(event("x", nil), nil)
 			virtual.Wait() // a timer also wakes a new sender, and may be first

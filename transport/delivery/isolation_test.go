@@ -44,7 +44,7 @@ func TestVerdictReachedInIsolationRemovesNoSubscriber(t *testing.T) {
 			g.create("a")
 			g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: c.retryCount})
 			var healed atomic.Bool
-			h := start(t, Config{Node: "n1", Group: g, Opener: o, Confirm: func(context.Context, []byte) (bool, bool) {
+			h := start(t, Config{Node: "n1", Cluster: g, Opener: o, Confirm: func(context.Context, []byte) (bool, bool) {
 				if healed.Load() {
 					return !c.dead, true
 				}
@@ -78,7 +78,7 @@ func TestOnlyVoterRemovesASubscriberWithoutASecondOpinion(t *testing.T) {
 		g.create("a")
 		g.subscribe("a", "s")
 		o.setFail("s", &Failure{Unreachable, errors.New("down")})
-		h := start(t, Config{Node: "n1", Group: g, Opener: o, Confirm: func(context.Context, []byte) (bool, bool) { return false, false }})
+		h := start(t, Config{Node: "n1", Cluster: g, Opener: o, Confirm: func(context.Context, []byte) (bool, bool) { return false, false }})
 		h.Topic("a").Publish(event("x", nil), nil)
 		eventually(t, "the subscriber is removed", func() bool { return !g.subscribed("a", "s") })
 	})
@@ -91,7 +91,7 @@ func TestReceiverThatRecoversWithoutAQuorumIsNotRemoved(t *testing.T) {
 			g.create("a")
 			g.subscribe("a", "s")
 			g.Intercept(func(fsm.Op) error { return n.IO() })
-			h := start(t, Config{Group: g, Opener: o, Presence: n.Watch})
+			h := start(t, Config{Cluster: g, Opener: o, Presence: n.Watch})
 			o.setFail("s", &Failure{class, errors.New("restarting")})
 			n.Leave(30 * time.Second)
 			h.Topic("a").Publish(event("x", nil), nil)
@@ -110,7 +110,7 @@ func TestConfirmationFromBeforeAnAbsenceRemovesNoSubscriber(t *testing.T) {
 		g, o := newGroup(), newOpener()
 		g.create("a")
 		g.subscribe("a", "s")
-		h := start(t, Config{Group: g, Opener: o, Presence: n.Watch, Confirm: func(context.Context, []byte) (bool, bool) {
+		h := start(t, Config{Cluster: g, Opener: o, Presence: n.Watch, Confirm: func(context.Context, []byte) (bool, bool) {
 			n.Leave(8 * time.Second)
 			time.Sleep(8 * time.Second)
 			o.setFail("s", nil)
@@ -129,7 +129,7 @@ func TestOverrunRemovesItsSubscriberOnceThereIsAQuorum(t *testing.T) {
 	absence.Each(t, func(t *testing.T, n *absence.Node) {
 		g, o := retryForeverGroup("s"), newOpener()
 		g.Intercept(func(fsm.Op) error { return n.IO() })
-		h := start(t, Config{Group: g, Opener: o, Presence: n.Watch, Queue: Limits{Events: 1, Policy: RemoveSubscriber}})
+		h := start(t, Config{Cluster: g, Opener: o, Presence: n.Watch, Queue: Limits{Events: 1, Policy: RemoveSubscriber}})
 		o.setFail("s", &Failure{Unreachable, errors.New("down")})
 		n.Leave(30 * time.Second)
 		for range 5 {
@@ -149,7 +149,7 @@ func startAbsent(t *testing.T, c Config, maxAge time.Duration) (*Hub, *fakeGroup
 	g.create("a")
 	g.subscribe("a", "s")
 	g.setPolicy(fsm.Policy{Durable: true, Keep: 25 * time.Second, MaxAge: maxAge})
-	c.Group, c.Opener, c.Budget = g, o, openBudgetOn(t, syncedConfig(t), crashfs.New())
+	c.Cluster, c.Opener, c.Budget = g, o, openBudgetOn(t, syncedConfig(t), crashfs.New())
 	c.Ping = func(context.Context, []byte) *Failure {
 		o.mu.Lock()
 		defer o.mu.Unlock()
@@ -209,7 +209,7 @@ func TestLinkWhoseTargetReturnsDuringAnAbsenceKeepsItsBacklog(t *testing.T) {
 		g.create("a")
 		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Category: "far", Name: "topic.b"}}})
 		g.Intercept(func(fsm.Op) error { return n.IO() })
-		h := start(t, Config{Group: g, Opener: o, Presence: n.Watch})
+		h := start(t, Config{Cluster: g, Opener: o, Presence: n.Watch})
 		o.setFail("topic.b", &Failure{Hard, errors.New("no such object")})
 		n.Leave(30 * time.Second)
 		for range 3 {
@@ -227,7 +227,7 @@ func TestLinkWhoseTargetReturnsDuringAnAbsenceKeepsItsBacklog(t *testing.T) {
 func TestAbsenceDiscardsOnlyTheBacklogThatTheStateHasRemoved(t *testing.T) {
 	absence.Each(t, func(t *testing.T, n *absence.Node) {
 		g, o := retryForeverGroup("kept", "removed"), newOpener()
-		h := start(t, Config{Group: g, Opener: o, Presence: n.Watch})
+		h := start(t, Config{Cluster: g, Opener: o, Presence: n.Watch})
 		setBoth := func(f *Failure) {
 			o.setFail("kept", f)
 			o.setFail("removed", f)

@@ -16,7 +16,7 @@ func manualLink(t *testing.T, maxAge time.Duration) (*Topic, *Receiver) {
 	g.create("a")
 	g.setPolicy(fsm.Policy{MaxAge: maxAge})
 	g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "far"}}})
-	topic := start(t, Config{Group: g, Opener: o}).Topic("a")
+	topic := start(t, Config{Cluster: g, Opener: o}).Topic("a")
 	topic.Publish(event("opens the link", nil), nil)
 	o.r.Done(len(o.r.Take(nil, 1, 1<<20)))
 	return topic, o.r

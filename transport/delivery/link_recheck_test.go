@@ -26,7 +26,7 @@ func TestLinkIsRecheckedForAsLongAsItIsDownAndHasNoEvents(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := retryForeverGroup()
 		counter := &recheckCounter{pollingSender: pollingSender{note: new(atomic.Value)}}
-		h := start(t, Config{Group: g, Opener: counter})
+		h := start(t, Config{Cluster: g, Opener: counter})
 		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.x"}}})
 		wantChecks := func(when string, want int64) {
 			t.Helper()

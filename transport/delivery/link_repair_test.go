@@ -37,7 +37,7 @@ func TestEventInFlightAtAMoveIsNotBlamedOnARemoval(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := retryForeverGroup()
 		var discarded discards
-		h := start(t, Config{Group: g, Opener: &pollingOpener{}, Discarded: discarded.add})
+		h := start(t, Config{Cluster: g, Opener: &pollingOpener{}, Discarded: discarded.add})
 		id := topics.Identity{Name: "topic.x"}
 		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: id, Proxy: []byte("one")}})
 		syncedRun{Hub: h}.publish("a", 0, 3, 8)

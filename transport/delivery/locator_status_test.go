@@ -63,7 +63,7 @@ func TestFailureOfTheLocatorIsNoProblemUnlessItKeepsEventsWaiting(t *testing.T) 
 		},
 	} {
 		virtual.Test(t, func(t *testing.T) {
-			h := start(t, Config{Group: retryForeverGroup("s", "away"), Opener: &pollingOpener{}})
+			h := start(t, Config{Cluster: retryForeverGroup("s", "away"), Opener: &pollingOpener{}})
 			syncedRun{Hub: h}.publish("a", 0, 2, 8)
 			both := h.receivers()
 			history(both[0])

@@ -206,7 +206,7 @@ func TestCauseNamesTheChangeThatRemovedTheReceiver(t *testing.T) {
 func TestEveryDiscardIsLoggedAndTheLargestAreListedForAWhile(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		h := start(t, Config{Group: newGroup(), Node: "n1", Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
+		h := start(t, Config{Cluster: newGroup(), Node: "n1", Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
 		h.discards.add(Discard{Topic: "A", Receiver: "s1", Events: 100, Cause: ErrTopicGone})
 		h.discards.add(Discard{Topic: "A", Receiver: "s2", Events: 200, Cause: ErrTopicGone})
 		h.discards.add(Discard{Topic: "C", Receiver: "l", Link: true, Events: 50, Cause: ErrTopicGone})

@@ -48,7 +48,7 @@ func (n *modelNode) start(spoolBytes int64) {
 	record := func(_ string, to Recipient, _ time.Time, e proto.Event) []byte {
 		return fmt.Appendf(nil, "%s %s\n", to.Identity.Name, e.Operation)
 	}
-	hub := New(Config{Group: m.cluster, Opener: n, Budget: budget, Record: record})
+	hub := New(Config{Cluster: m.cluster, Opener: n, Budget: budget, Record: record})
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -60,7 +60,7 @@ func TestOnlyAPublisherThatOutrunsAllSubscribersWaitsForAFastDisk(t *testing.T) 
 				}
 				t.Cleanup(budget.Close)
 				disk.On(crashfs.Write, c.write)
-				topic := start(t, Config{Group: g, Opener: o, Budget: budget}).Topic("a")
+				topic := start(t, Config{Cluster: g, Opener: o, Budget: budget}).Topic("a")
 				burst := new(Burst)
 				if c.datagram {
 					burst = nil

@@ -45,7 +45,7 @@ func TestPublishingDuringChanges(t *testing.T) {
 	g.create("a", "b")
 	g.link("a", "b", 0)
 	g.subscribe("a", "first")
-	h := New(Config{Group: g, Opener: discard{}})
+	h := New(Config{Cluster: g, Opener: discard{}})
 	ctx, stop := context.WithCancel(context.Background())
 	var run, started, publishers sync.WaitGroup
 	run.Go(func() { h.Run(ctx) })
@@ -123,7 +123,7 @@ func BenchmarkPublish(b *testing.B) {
 			for i := range n {
 				g.subscribe("a", fmt.Sprint(i))
 			}
-			h := New(Config{Group: g, Opener: discard{}})
+			h := New(Config{Cluster: g, Opener: discard{}})
 			topic, ev := h.Topic("a"), event("x", nil)
 			b.ReportAllocs()
 			for b.Loop() {

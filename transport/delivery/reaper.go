@@ -122,7 +122,7 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	defer release()
 	limit, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	result, err := p.hub.group.Propose(limit, op, "delivery")
+	result, err := p.hub.cluster.Propose(limit, op, "delivery")
 	if err != nil {
 		p.hub.log.Warn("failed to remove dead receivers, retrying", "receivers", len(confirmed), "error", err)
 		p.postpone(confirmed)

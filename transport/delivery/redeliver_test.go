@@ -62,7 +62,7 @@ func TestRedeliveryIsRefusedIfTheSpoolCannotKeepTheEvent(t *testing.T) {
 		}
 		run.expect("a/s", 0, accepted)
 
-		noSpool := start(t, Config{Group: run.g, Opener: newOpener()})
+		noSpool := start(t, Config{Cluster: run.g, Opener: newOpener()})
 		if err := noSpool.Topic("a").Redeliver(t.Context(), to, event("e", nil)); !errors.Is(err, ErrNotAccepted) {
 			t.Errorf("without a spool: %v", err)
 		}

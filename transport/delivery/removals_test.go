@@ -29,7 +29,7 @@ func TestRemovalsCloseExactlyTheirReceiversAndCounters(t *testing.T) {
 		remote := fsm.Link{From: "a", Remote: &topics.Remote{Identity: b}, Replace: true}
 		g.Commit(remote)
 		g.link("b", "b", 0)
-		h := start(t, Config{Group: g, Opener: idleOpener{}})
+		h := start(t, Config{Cluster: g, Opener: idleOpener{}})
 		syncedRun{Hub: h}.publish("a", 0, 3, 8)
 		syncedRun{Hub: h}.publish("b", 0, 1, 8)
 		seventh := g.View().Graph.Topic("a").Subscriptions[7]
@@ -65,7 +65,7 @@ func TestRemovalIsProvedByALaterViewOfTheSameGraph(t *testing.T) {
 		g.subscribe("a", "s")
 		later := *stale
 		later.Index = g.View().Index
-		h := start(t, Config{Group: g, Opener: idleOpener{}})
+		h := start(t, Config{Cluster: g, Opener: idleOpener{}})
 		syncedRun{Hub: h}.publish("a", 0, 1, 8)
 		for i, v := range []*fsm.View{stale, &later} {
 			g.shown.Store(v)
@@ -80,7 +80,7 @@ func TestTotalIncludesEachNewReceiver(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := newGroup()
 		g.create("a")
-		h := start(t, Config{Group: g, Opener: idleOpener{}})
+		h := start(t, Config{Cluster: g, Opener: idleOpener{}})
 		for i, want := range []uint64{1, 3, 6} {
 			g.subscribe("a", fmt.Sprint(i))
 			syncedRun{Hub: h}.publish("a", 0, 1, 8)

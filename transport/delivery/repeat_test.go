@@ -26,7 +26,7 @@ func withRetry(t *testing.T, test func(*testing.T, *durableRun)) {
 	withDurableTopic(t, func(t *testing.T, run *durableRun) {
 		run.g.setPolicy(fsm.Policy{Durable: true, Retry: time.Minute})
 		dir, opener := t.TempDir(), new(pollingOpener)
-		run.syncedRun = syncedRun{start(t, Config{Group: run.g, Opener: opener, Node: "n1",
+		run.syncedRun = syncedRun{start(t, Config{Cluster: run.g, Opener: opener, Node: "n1",
 			Budget: openBudgetOn(t, BudgetConfig{SpoolDir: dir, SpoolBytes: 1 << 20}, run.disk.Crash(nil)),
 			Record: func(string, Recipient, time.Time, proto.Event) []byte { return []byte("{}\n") }}), t, opener}
 		run.acknowledged("a", 0, 3)

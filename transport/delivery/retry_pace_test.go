@@ -12,7 +12,7 @@ func TestRetriesSlowDownOnlyWhileThousandsOfReceiversFail(t *testing.T) {
 	for others, wantSoon := range map[int64]int{900: 1, 9000: 0} {
 		virtual.Test(t, func(t *testing.T) {
 			g, o := retryForeverGroup("s", "gone"), newOpener()
-			h := start(t, Config{Group: g, Opener: o})
+			h := start(t, Config{Cluster: g, Opener: o})
 			h.failing.Store(others)
 			o.setFail("s", &Failure{Err: errors.New("down")})
 			o.setFail("gone", &Failure{Class: Hard, Err: errors.New("gone")})

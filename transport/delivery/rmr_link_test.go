@@ -45,7 +45,7 @@ func TestRMRLinksObeyCostAndOneHopRules(t *testing.T) {
 	g.linkMessages("a", "7/3", 0)
 	g.linkMessages("b", "8", 0)
 	g.subscribe("b", "s")
-	h := start(t, Config{Group: g, Opener: o, Messages: out.send})
+	h := start(t, Config{Cluster: g, Opener: o, Messages: out.send})
 	h.Topic("a").Publish(event("cheap", map[string]string{"cost": "1"}), nil)
 	h.Topic("a").Publish(event("expensive", map[string]string{"cost": "2"}), nil)
 	h.Topic("b").Deliver(event("linked", nil), nil)
@@ -66,7 +66,7 @@ func TestRMRLinksObeyCostAndOneHopRules(t *testing.T) {
 }
 
 func TestDeliverMessageFailsForUnknownTopic(t *testing.T) {
-	h := start(t, Config{Group: newGroup(), Opener: newOpener()})
+	h := start(t, Config{Cluster: newGroup(), Opener: newOpener()})
 	if err := h.DeliverMessage("a", event("x", nil)); !errors.Is(err, topics.ErrNoTopic) {
 		t.Errorf("got %v, want %v", err, topics.ErrNoTopic)
 	}
@@ -86,7 +86,7 @@ func TestRMRLinkCountsUnsendableEvents(t *testing.T) {
 			g := newGroup()
 			g.create("a")
 			g.linkMessages("a", "7", 0)
-			h := start(t, Config{Group: g, Opener: newOpener(), Messages: c.send})
+			h := start(t, Config{Cluster: g, Opener: newOpener(), Messages: c.send})
 			h.Topic("a").Publish(event("x", nil), nil)
 			h.Topic("a").Publish(event("y", nil), nil)
 			s := h.Stats().Topics[0].Receivers[0]
@@ -104,7 +104,7 @@ func TestRMRLinkCountsDeliveriesUntilClosed(t *testing.T) {
 	g, out := newGroup(), &outbox{}
 	g.create("a")
 	g.linkMessages("a", "7", 0)
-	h := New(Config{Group: g, Opener: newOpener(), Messages: out.send})
+	h := New(Config{Cluster: g, Opener: newOpener(), Messages: out.send})
 	ctx, stop := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { h.Run(ctx) })
@@ -122,7 +122,7 @@ func BenchmarkPublishToMessages(b *testing.B) {
 	g := newGroup()
 	g.create("a")
 	g.linkMessages("a", "7", 0)
-	h := New(Config{Group: g, Opener: newOpener(), Messages: func(topics.Messages, *Event) error { return nil }})
+	h := New(Config{Cluster: g, Opener: newOpener(), Messages: func(topics.Messages, *Event) error { return nil }})
 	a, ev := h.Topic("a"), event("x", nil)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -31,7 +31,7 @@ func startRun(t *testing.T, g *fakeGroup, c BudgetConfig, away ...string) hubRun
 	for _, id := range away {
 		o.setFail(id, &Failure{Err: errors.New("away")})
 	}
-	h := start(t, Config{Group: g, Opener: o, Budget: openBudget(t, c)})
+	h := start(t, Config{Cluster: g, Opener: o, Budget: openBudget(t, c)})
 	h.Resume()
 	return hubRun{h, o}
 }
@@ -69,7 +69,7 @@ func TestBacklogSurvivesCleanStops(t *testing.T) {
 		want := l.publish(0, 1500)
 		l.stop(t, 3000, 0)
 
-		early := New(Config{Group: g, Opener: newOpener(), Budget: openBudget(t, c)})
+		early := New(Config{Cluster: g, Opener: newOpener(), Budget: openBudget(t, c)})
 		early.Save(t.Context()) // a run that stops before it calls Resume
 
 		l = startRun(t, g, c, "s", "renewed")

@@ -77,7 +77,7 @@ type namedTopic struct {
 }
 
 func (h *Hub) lookUp(name string) namedTopic {
-	c, graph := &h.names, h.group.View().Graph
+	c, graph := &h.names, h.cluster.View().Graph
 	c.RLock()
 	found, ok := c.topics[name]
 	ok = ok && c.graph == graph

@@ -105,7 +105,7 @@ func (t *Topic) newRecord(f *fanout, ev *Event, came Came) *Traced {
 	return &Traced{
 		At: time.Now(), Came: came, Size: len(ev.Tail), Cost: ev.Cost,
 		Operation: truncate(parts.Operation), CostText: truncate(cost),
-		View: t.hub.group.View(), Plan: f.plan, hop: -1, watches: wanted,
+		View: t.hub.cluster.View(), Plan: f.plan, hop: -1, watches: wanted,
 	}
 }
 

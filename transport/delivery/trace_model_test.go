@@ -22,7 +22,7 @@ func TestTraceModel(t *testing.T) {
 		g, o := newGroup(), &manualOpener{}
 		g.create("a")
 		g.subscribe("a", "s")
-		h := New(Config{Group: g, Opener: o, Queue: Limits{Events: modelQueue}})
+		h := New(Config{Cluster: g, Opener: o, Queue: Limits{Events: modelQueue}})
 		m := &traceModel{Rand: rand.New(rand.NewPCG(seed, 0)), topic: h.Topic("a"), opener: o, twoway: seed%2 == 0, outcomes: map[*Event]Fate{}}
 		m.publish()
 		for range 200 {

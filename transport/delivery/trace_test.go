@@ -55,7 +55,7 @@ func TestTraceListsReceiversOfEachEvent(t *testing.T) {
 	g.subscribe("a", "s")
 	g.subscribe("b", "t")
 	g.subscribe("c", "u")
-	h := start(t, Config{Group: g, Opener: o})
+	h := start(t, Config{Cluster: g, Opener: o})
 	a := h.Topic("a")
 	trace := a.Trace(4)
 	defer trace.End()
@@ -114,7 +114,7 @@ func TestTraceListsBothCopiesOverSelfLink(t *testing.T) {
 	g.create("a")
 	g.link("a", "a", 0)
 	g.subscribe("a", "s")
-	h := start(t, Config{Group: g, Opener: o})
+	h := start(t, Config{Cluster: g, Opener: o})
 	trace := h.Topic("a").Trace(1)
 	defer trace.End()
 	h.Topic("a").Publish(event("x", nil), nil)
@@ -157,7 +157,7 @@ func TestTraceOutcomeFollowsSenderReports(t *testing.T) {
 			g, o := newGroup(), &manualOpener{}
 			g.create("a")
 			g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
-			h := start(t, Config{Group: g, Opener: o})
+			h := start(t, Config{Cluster: g, Opener: o})
 			publish := func() { h.Topic("a").Publish(event("x", nil), nil) }
 			publish()
 			if strings.Contains(test.want, "removed") {
@@ -200,7 +200,7 @@ func TestTraceReportsQueueOverflow(t *testing.T) {
 		g, o := newGroup(), &manualOpener{}
 		g.create("a")
 		g.subscribe("a", "s")
-		h := New(Config{Group: g, Opener: o, Queue: test.limits})
+		h := New(Config{Cluster: g, Opener: o, Queue: test.limits})
 		for range 2 {
 			h.Topic("a").Publish(event("x", nil), nil)
 		}
@@ -219,7 +219,7 @@ func TestTraceReportsRMRLinksAndClosedReceivers(t *testing.T) {
 	g.subscribe("a", "s")
 	g.linkMessages("a", "7", 0)
 	var refuse error
-	h := New(Config{Group: g, Opener: o, Messages: func(topics.Messages, *Event) error { return refuse }})
+	h := New(Config{Cluster: g, Opener: o, Messages: func(topics.Messages, *Event) error { return refuse }})
 	publish := func() []string {
 		trace := h.Topic("a").Trace(1)
 		defer trace.End()
@@ -243,7 +243,7 @@ func TestTracesDuringPublishing(t *testing.T) {
 	g.link("a", "b", 0)
 	g.subscribe("a", "s")
 	g.subscribe("b", "t")
-	h := start(t, Config{Group: g, Opener: discard{}})
+	h := start(t, Config{Cluster: g, Opener: discard{}})
 	ctx, stop := context.WithCancel(t.Context())
 	var publishers, tracers sync.WaitGroup
 	for range 2 {
@@ -285,7 +285,7 @@ func TestTraceRecordIsLimitedInSize(t *testing.T) {
 	for i := range maxOffers + 5 {
 		g.subscribe("a", fmt.Sprint(i))
 	}
-	h := New(Config{Group: g, Opener: discard{}})
+	h := New(Config{Cluster: g, Opener: discard{}})
 	trace := h.Topic("a").Trace(1)
 	defer trace.End()
 	h.Topic("a").Publish(event(strings.Repeat("o", 2*maxTraceText), nil), nil)

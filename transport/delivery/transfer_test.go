@@ -158,7 +158,7 @@ func TestHoldStopsOnlyItsReceiversUntilItEnds(t *testing.T) {
 }
 
 func TestAdoptRefusesMalformedParcelsAndAStoppingHub(t *testing.T) {
-	h, one := New(Config{Group: retryForeverGroup("s"), Opener: newOpener()}), []*Event{event("x", nil)}
+	h, one := New(Config{Cluster: retryForeverGroup("s"), Opener: newOpener()}), []*Event{event("x", nil)}
 	for _, p := range []Parcel{
 		{Events: one, Shares: []Share{{From: -1, To: 1}}}, {Events: one, Shares: []Share{{From: 1, To: 1}}},
 		{Events: one, Shares: []Share{{To: 2}}}, {Events: one, Times: []int64{1, 2}}, {Events: []*Event{nil}},

@@ -127,7 +127,7 @@ func withWindowRun(t *testing.T, test func(*testing.T, *windowRun)) {
 }
 
 func (n *windowRun) start() {
-	n.Hub = start(n.t, Config{Group: n.g, Opener: n, Budget: openBudgetOn(n.t, n.config, n.disk)})
+	n.Hub = start(n.t, Config{Cluster: n.g, Opener: n, Budget: openBudgetOn(n.t, n.config, n.disk)})
 	n.Resume()
 }
 

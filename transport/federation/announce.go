@@ -72,7 +72,7 @@ type receivedAnnouncement struct {
 // Announce tells the registered clusters which links lead to them, if that has changed or is due to be repeated. It
 // waits at most a second. Failures are ignored, because announcements are repeated.
 func (f *Federation) Announce(ctx context.Context) {
-	v := f.config.Group.View()
+	v := f.config.Cluster.View()
 	if len(v.Clusters) == 0 || v.Distribution.Copy {
 		return
 	}
@@ -141,7 +141,7 @@ func (f *Federation) keepAnnouncing(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		v := f.config.Group.View()
+		v := f.config.Cluster.View()
 		if len(v.Clusters) > 0 && f.isGateway(v) {
 			f.Announce(ctx)
 		}
@@ -190,7 +190,7 @@ func (f *Federation) storeAnnouncement(a announceRequest) (due bool) {
 
 // passOn sends an announcement to the other gateways of this cluster. A gateway that fails gets the next one.
 func (f *Federation) passOn(ctx context.Context, a Announcement) {
-	v := f.config.Group.View()
+	v := f.config.Cluster.View()
 	// A distant sender does not wait for the response.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), surveyWithin)
 	defer cancel()

@@ -84,7 +84,7 @@ func (f *Federation) call(ctx context.Context, address, clusterID, method string
 		r.from = address
 		return r, nil
 	}
-	shared := !slices.Contains(f.remote(clusterID).addresses, address) && clusterID != f.config.Group.View().ClusterID
+	shared := !slices.Contains(f.remote(clusterID).addresses, address) && clusterID != f.config.Cluster.View().ClusterID
 	undecided := method == nodeMethod && !expired // a healthy node may not know yet whether another is down
 	callerLeft := ctx.Err() != nil                // which says nothing about the connection
 	if shared && !undecided && !callerLeft && f.config.Redial != nil {
@@ -120,7 +120,7 @@ func (f *Federation) ask(ctx context.Context, address, method string, body []byt
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	reply, err = f.config.Group.Ask(ctx, address, method, body)
+	reply, err = f.config.Cluster.Ask(ctx, address, method, body)
 	return reply, ctx.Err() != nil, err
 }
 

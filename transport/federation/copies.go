@@ -19,7 +19,7 @@ type process struct {
 
 // checkNotCopy refuses a new name for a known cluster id, unless its responder belongs to the known cluster.
 func (f *Federation) checkNotCopy(ctx context.Context, peer fsm.Peer, responder process) error {
-	v := f.config.Group.View()
+	v := f.config.Cluster.View()
 	known, registered := clusterByID(v, peer.ID)
 	if same, _ := v.Cluster(peer.Name); !registered || same.ID == peer.ID {
 		return nil
@@ -45,7 +45,7 @@ func (f *Federation) disowns(ctx context.Context, cluster fsm.Peer, p process) b
 // checkOtherNames refuses to replace a cluster that still runs at the addresses of another of its names. The links
 // under that name would move too.
 func (f *Federation) checkOtherNames(ctx context.Context, old, successor fsm.Peer) error {
-	for _, other := range f.config.Group.View().Clusters {
+	for _, other := range f.config.Cluster.View().Clusters {
 		if other.ID != old.ID || other.ID == successor.ID || other.Name == old.Name {
 			continue
 		}

@@ -33,7 +33,7 @@ func (f *Federation) GatewayAddresses(clusterID string) []string {
 func (f *Federation) LinkAddresses(clusterID string) []string {
 	gateways := f.GatewayAddresses(clusterID)
 	rand.Shuffle(len(gateways), func(i, j int) { gateways[i], gateways[j] = gateways[j], gateways[i] })
-	peer, _ := clusterByID(f.config.Group.View(), clusterID)
+	peer, _ := clusterByID(f.config.Cluster.View(), clusterID)
 	return merge(gateways, f.addresses(peer))
 }
 
@@ -49,7 +49,7 @@ func (f *Federation) CheckCertificate(clusterID, name string) error {
 // Encryption reports, by cluster id, whether the events on links to that cluster are encrypted. It queries the clusters
 // that have not responded yet. If this node uses TLS, such a cluster is omitted for as long as it does not respond.
 func (f *Federation) Encryption(ctx context.Context) map[string]bool {
-	v := f.config.Group.View()
+	v := f.config.Cluster.View()
 	if len(v.Clusters) == 0 {
 		return nil
 	}

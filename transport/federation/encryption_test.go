@@ -14,7 +14,7 @@ import (
 // restart replaces the node's Federation with a new one. certName is empty for a node without TLS.
 func (m *member) restart(t *testing.T, certName, addr string) {
 	m.Federation = federation.New(federation.Config{
-		Group: m, CertName: certName, LinkProxy: func(*topics.Topic) []byte { return nil },
+		Cluster: m, CertName: certName, LinkProxy: func(*topics.Topic) []byte { return nil },
 	})
 	m.move(t, addr)
 }

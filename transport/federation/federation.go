@@ -33,8 +33,8 @@ import (
 	"floe/topics"
 )
 
-// Group gives access to the local cluster.
-type Group interface {
+// Cluster gives access to the local cluster.
+type Cluster interface {
 	View() *fsm.View
 	// Read returns a view that reflects every change acknowledged before the call.
 	Read(ctx context.Context) (*fsm.View, error)
@@ -44,7 +44,7 @@ type Group interface {
 
 // Config holds the dependencies of a [Federation].
 type Config struct {
-	Group Group
+	Cluster Cluster
 	// Node is this node's id.
 	Node string
 	// LinkProxy returns the marshalled Ice proxy (encoding 1.1) that receives events for a local topic.
@@ -191,7 +191,7 @@ func (f *Federation) Discover(ctx context.Context, name string, addresses []stri
 // Topic returns the link target for a topic of a registered cluster. It fails with fsm.ErrNoCluster, ErrNoTopic,
 // ErrUnreachable or ErrOtherCluster.
 func (f *Federation) Topic(ctx context.Context, cluster, topic string) (topics.Remote, error) {
-	peer, known := f.config.Group.View().Cluster(cluster)
+	peer, known := f.config.Cluster.View().Cluster(cluster)
 	if !known {
 		command := "floe clusters add "
 		if strings.HasPrefix(cluster, "-") {
@@ -214,7 +214,7 @@ func (f *Federation) TopicOf(ctx context.Context, peer fsm.Peer, topic string) (
 
 // Ordinary reports whether a topic of another cluster is known not to be durable.
 func (f *Federation) Ordinary(ctx context.Context, topic topics.Remote) bool {
-	peer, _ := clusterByID(f.config.Group.View(), topic.Cluster)
+	peer, _ := clusterByID(f.config.Cluster.View(), topic.Cluster)
 	a, err := f.queryTopic(ctx, peer, methodPrefix+"topic", topicRequest{ClusterID: topic.Cluster, ID: topic.Topic})
 	return err == nil && a.Ordinary
 }
@@ -308,7 +308,7 @@ func (f *Federation) hello() hello {
 	if f.config.Removed != nil && f.config.Removed() {
 		return hello{}
 	}
-	v := f.config.Group.View()
+	v := f.config.Cluster.View()
 	h := hello{
 		ClusterID: v.ClusterID, Instance: v.Graph.Instance(), Relays: true,
 		TLSLinks: f.config.CertName, MessageSizeMax: f.config.MessageSizeMax,
@@ -333,9 +333,9 @@ func (f *Federation) serveTopic(ctx context.Context, _ string, body []byte) ([]b
 	if q.ClusterID != "" && q.ClusterID != a.ClusterID {
 		return json.Marshal(a)
 	}
-	t := find(f.config.Group.View(), q)
+	t := find(f.config.Cluster.View(), q)
 	if t == nil {
-		v, err := f.config.Group.Read(ctx)
+		v, err := f.config.Cluster.Read(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -344,7 +344,7 @@ func (f *Federation) serveTopic(ctx context.Context, _ string, body []byte) ([]b
 	}
 	if t != nil {
 		a.Found, a.Name, a.ID, a.Proxy = true, t.Name, t.ID, f.config.LinkProxy(t)
-		a.Ordinary = !f.config.Group.View().PolicyOf(t.Name).Durable
+		a.Ordinary = !f.config.Cluster.View().PolicyOf(t.Name).Durable
 	}
 	return json.Marshal(a)
 }

@@ -56,7 +56,7 @@ func (m *member) move(t *testing.T, addr string) {
 
 func (w *network) cluster(t *testing.T, id, addr string) *member {
 	m := &member{Cluster: fakecluster.New(fsm.New(fsm.Config{})), network: w}
-	m.Federation = federation.New(federation.Config{Group: m, Node: "n1",
+	m.Federation = federation.New(federation.Config{Cluster: m, Node: "n1",
 		LinkProxy: func(t *topics.Topic) []byte { return []byte("link of " + t.Name) }})
 	m.do(t, fsm.Init{ClusterID: id, Instance: "IceStorm", Version: fsm.ProgramVersion})
 	m.move(t, addr)

@@ -32,7 +32,7 @@ func (f *Federation) trackClusters(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		v := f.config.Group.View()
+		v := f.config.Cluster.View()
 		for _, peer := range v.Clusters {
 			if !f.isGateway(v) {
 				f.followState(peer)
@@ -69,7 +69,7 @@ func (f *Federation) track(ctx context.Context, clusterID string) {
 
 // newGateways requests a cluster's addresses, and returns them if they differ from the replicated ones.
 func (f *Federation) newGateways(ctx context.Context, clusterID string) []string {
-	peer, _ := clusterByID(f.config.Group.View(), clusterID)
+	peer, _ := clusterByID(f.config.Cluster.View(), clusterID)
 	// A node reports a missing topic only after a linearizable read. So a removed or isolated node,
 	// whose list of members is outdated, fails this request.
 	a, err := f.callCluster(ctx, peer, methodPrefix+"topic", topicRequest{ClusterID: clusterID, ID: noTopic})
@@ -82,7 +82,7 @@ func (f *Federation) newGateways(ctx context.Context, clusterID string) []string
 			r.addresses = gateways
 		}
 	})
-	if !slices.ContainsFunc(f.config.Group.View().Clusters, func(p fsm.Peer) bool {
+	if !slices.ContainsFunc(f.config.Cluster.View().Clusters, func(p fsm.Peer) bool {
 		return p.ID == clusterID && !slices.Equal(p.Gateways, gateways)
 	}) {
 		return nil

@@ -28,7 +28,7 @@ type receiverRequest struct {
 // a node with this node's id. It returns nil if there is none, or if the cluster cannot tell.
 func (f *Federation) LastReceiver(ctx context.Context, clusterID string) []string {
 	addresses, _, _ := f.surveys.Do(clusterID, func() (any, error) { // all links to the cluster may ask at once
-		peer, _ := clusterByID(f.config.Group.View(), clusterID)
+		peer, _ := clusterByID(f.config.Cluster.View(), clusterID)
 		r, err := f.callCluster(ctx, peer, receiverMethod, receiverRequest{Sender: f.config.Node})
 		return r.Receiver, err
 	})
@@ -55,7 +55,7 @@ func (f *Federation) serveReceiver(ctx context.Context, _ string, body []byte) (
 func (f *Federation) survey(ctx context.Context, sender string) []string {
 	ctx, cancel := context.WithTimeout(ctx, surveyWithin)
 	defer cancel()
-	v := f.config.Group.View()
+	v := f.config.Cluster.View()
 	members := Gateways(v, func(m fsm.Member) bool { return m.Address("peer") != "" })
 	responses := make([]response, len(members))
 	var calls sync.WaitGroup

@@ -70,7 +70,7 @@ func (r replica) join(ids ...string) {
 
 // start runs a node until the test ends.
 func (r replica) start(id string, c federation.Config) *federation.Federation {
-	c.Group, c.Node, c.Propose = r, id, r.Propose
+	c.Cluster, c.Node, c.Propose = r, id, r.Propose
 	c.LinkProxy = func(*topics.Topic) []byte { return []byte(id) }
 	c.IceAddresses = func(m fsm.Member) []string { return []string{m.ID + ":2"} }
 	f, handlers := federation.New(c), map[string]handler{}

@@ -11,7 +11,7 @@ import (
 func (f *Federation) CertificateNames(ctx context.Context) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	registered, announced := f.config.Group.View().Clusters, map[string]string{}
+	registered, announced := f.config.Cluster.View().Clusters, map[string]string{}
 	for _, a := range f.Announced() {
 		announced[a.ClusterID] = a.Name
 	}

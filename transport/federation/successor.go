@@ -26,7 +26,7 @@ const (
 // result of [Federation.Discover]. It fails with ErrNoTopic if a linked topic does not exist there.
 func (f *Federation) Replacement(ctx context.Context, successor fsm.Peer) (fsm.ReplaceCluster, error) {
 	op := fsm.ReplaceCluster{Cluster: successor, Topics: map[string]topics.ID{}}
-	v := f.config.Group.View()
+	v := f.config.Cluster.View()
 	old, known := v.Cluster(successor.Name)
 	if !known || successor.ID == v.ClusterID {
 		return op, nil // it will be refused
@@ -101,7 +101,7 @@ func replaceCommand(name, addresses string) string {
 
 // Problems lists the registered clusters whose addresses lead to another cluster, whether or not events wait for them.
 func (f *Federation) Problems() (problems []string) {
-	for _, peer := range f.config.Group.View().Clusters {
+	for _, peer := range f.config.Cluster.View().Clusters {
 		if err := f.remote(peer.ID).displaced; err != nil {
 			problems = append(problems, fmt.Sprintf("cluster %q: %v", peer.Name, err))
 		}

@@ -34,7 +34,7 @@ func (f *Federation) LinkProxy(ctx context.Context, clusterID string, topic topi
 }
 
 func (f *Federation) queryByID(ctx context.Context, clusterID string, topic topics.ID) (response, error) {
-	peer, known := clusterByID(f.config.Group.View(), clusterID)
+	peer, known := clusterByID(f.config.Cluster.View(), clusterID)
 	if !known {
 		return response{}, fmt.Errorf("cluster id %s: %w", clusterID, fsm.ErrNoCluster)
 	}
@@ -63,7 +63,7 @@ func (f *Federation) Locate(ctx context.Context, from topics.ID, to topics.Remot
 
 // hasTopicNamedLike reports whether the cluster of a target is known to have a topic with the target's name.
 func (f *Federation) hasTopicNamedLike(ctx context.Context, to topics.Remote) bool {
-	peer, _ := clusterByID(f.config.Group.View(), to.Cluster)
+	peer, _ := clusterByID(f.config.Cluster.View(), to.Cluster)
 	_, err := f.TopicOf(ctx, peer, topics.TopicName(to.Identity))
 	return err == nil
 }
@@ -84,7 +84,7 @@ func (f *Federation) repair(from topics.ID, to topics.Remote) string {
 
 // linkCommand returns the command that makes a link again, with its cost.
 func (f *Federation) linkCommand(from topics.ID, to topics.Remote) string {
-	g := f.config.Group.View().Graph
+	g := f.config.Cluster.View().Graph
 	source, _ := g.Name(from)
 	words := []string{shellescape.Quote(source), shellescape.Quote(to.Identity.Category) + "/" + shellescape.Quote(topics.TopicName(to.Identity))}
 	if l := g.FindLink(source, to.Identity); l != nil && l.Cost != 0 {

@@ -152,7 +152,7 @@ func TestLinkToAnOlderClusterWaitsWhetherOrNotItsTargetExists(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		west, east := twoClusters(t, "e1:1")
 		east.do(fsm.CreateTopic{Name: "c"}, fsm.DestroyTopic{Name: "c"})
-		f := federation.New(federation.Config{Group: olderCluster{west}})
+		f := federation.New(federation.Config{Cluster: olderCluster{west}})
 		for _, target := range []topics.Remote{eastTopic("b", 1), eastTopic("c", 2)} {
 			_, err := f.Locate(t.Context(), 1, target)
 			if errors.Is(err, federation.ErrNoTopic) || !strings.Contains(fmt.Sprint(err), "upgrade all its nodes") {

@@ -33,7 +33,7 @@ type nodeRequest struct {
 // Receives reports whether a running member of a cluster still receives events at an address (host:port). known is
 // false if no node can tell.
 func (f *Federation) Receives(ctx context.Context, clusterID, address string) (receives, known bool) {
-	peer, _ := clusterByID(f.config.Group.View(), clusterID)
+	peer, _ := clusterByID(f.config.Cluster.View(), clusterID)
 	r, err := f.callCluster(ctx, peer, nodeMethod, nodeRequest{ClusterID: clusterID, Address: address})
 	receives, known = r.Found, err == nil
 	f.update(clusterID, func(r *remote) {
@@ -73,9 +73,9 @@ func (f *Federation) receives(ctx context.Context, q nodeRequest) (bool, error) 
 		drained := f.config.Drained != nil && f.config.Drained()
 		return q.Node == f.config.Node && !drained, nil
 	}
-	members := f.membersAt(f.config.Group.View(), q.Address)
+	members := f.membersAt(f.config.Cluster.View(), q.Address)
 	if len(members) == 0 {
-		v, err := f.config.Group.Read(ctx)
+		v, err := f.config.Cluster.Read(ctx)
 		if err != nil {
 			return false, err
 		}
@@ -114,7 +114,7 @@ func (f *Federation) probe(ctx context.Context, m fsm.Member, q nodeRequest) (re
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, errNoMember), errors.As(err, new(*otherClusterError)):
 		return false, nil
 	case err != nil && f.config.Alive != nil && !f.config.Alive(m.ID):
-		_, err = f.config.Group.Read(ctx) // to an isolated node, all others seem dead
+		_, err = f.config.Cluster.Read(ctx) // to an isolated node, all others seem dead
 	}
 	return r.Found, err
 }

@@ -194,7 +194,7 @@ func TestRemovalsAtTwoNodesDoNotOpenTheCluster(t *testing.T) {
 		group.Must(tokenNamed("root", fsm.RoleCluster), tokenNamed("second", fsm.RoleCluster))
 		group.Must(c.others...)
 		w := newFixture(t, func(config *floehttp.Config) {
-			config.Group = group
+			config.Cluster = group
 			if c.tls {
 				config.TLS = &tls.Config{}
 			}

@@ -24,7 +24,7 @@ import (
 )
 
 // readOnlyGroup returns a group with the given tokens that fails every proposal and linearizable read.
-func readOnlyGroup(tokens ...fsm.Token) Group {
+func readOnlyGroup(tokens ...fsm.Token) Cluster {
 	g := fakecluster.New(fsm.New(fsm.Config{}))
 	g.View().Tokens = tokens
 	g.Fail(errorf(api.NotReady, "read-only test group"))
@@ -70,7 +70,7 @@ func TestEveryEndpointHasRoleIDAndSummary(t *testing.T) {
 		}
 		ids[e.id] = true
 	}
-	s := NewComplete(Config{Group: readOnlyGroup()})
+	s := NewComplete(Config{Cluster: readOnlyGroup()})
 	if code := statusOf(s.router.serving(&endpoint{handler: raw(healthz, textType)}), "GET /v1/new", ""); code != http.StatusUnauthorized {
 		t.Errorf("status of an endpoint without a role = %d, want 401", code)
 	}
@@ -87,7 +87,7 @@ func authenticatedHandler(config Config) http.Handler {
 	}
 	add("old", fsm.RoleCluster, 1)
 	add("join", "", time.Now().Add(time.Hour).UnixNano())
-	config.Group, config.Nodes = readOnlyGroup(tokens...), stubNodes{}
+	config.Cluster, config.Nodes = readOnlyGroup(tokens...), stubNodes{}
 	return NewComplete(config).Handler()
 }
 
@@ -139,8 +139,8 @@ func TestEveryEndpointEnforcesItsRole(t *testing.T) {
 
 func TestAuthenticationIsOffWithoutTokensOrTLS(t *testing.T) {
 	g := readOnlyGroup(fsm.Token{Name: "join", Hash: fsm.HashToken("x"), Ends: 1})
-	open := NewComplete(Config{Group: g, Nodes: stubNodes{}}).Handler()
-	overTLS := NewComplete(Config{Group: g, Nodes: stubNodes{}, TLS: &tls.Config{}}).Handler()
+	open := NewComplete(Config{Cluster: g, Nodes: stubNodes{}}).Handler()
+	overTLS := NewComplete(Config{Cluster: g, Nodes: stubNodes{}, TLS: &tls.Config{}}).Handler()
 	for _, e := range allEndpoints() {
 		p := e.pattern
 		if code := statusOf(open, p, ""); code == http.StatusUnauthorized || code == http.StatusForbidden {
@@ -237,7 +237,7 @@ func TestAuditLineNamesCallerActionAndOutcome(t *testing.T) {
 		var log strings.Builder
 		var from string
 		g := readOnlyGroup(fsm.Token{Name: "ada", Role: fsm.RoleCluster, Hash: fsm.HashToken("secret of ada")})
-		h := NewComplete(Config{Group: g, Nodes: rejectingNodes{from: &from}, Audit: hclog.New(&hclog.LoggerOptions{Output: &log})}).Handler()
+		h := NewComplete(Config{Cluster: g, Nodes: rejectingNodes{from: &from}, Audit: hclog.New(&hclog.LoggerOptions{Output: &log})}).Handler()
 		method, path, _ := strings.Cut(pattern, " ")
 		if strings.HasPrefix(path, "/v1/failed") {
 			path += "?node=n2&topic=a&id=x&to=1"
@@ -272,7 +272,7 @@ func TestCertificateThatExpiredAfterHandshakeIsRejected(t *testing.T) {
 
 func TestJoiningNodeServesOnlyWhatConcernsItself(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		h := NewComplete(Config{Group: readOnlyGroup(), Nodes: stubNodes{}, Standing: standing.Fixed{Phase: standing.Joining}}).Handler()
+		h := NewComplete(Config{Cluster: readOnlyGroup(), Nodes: stubNodes{}, Standing: standing.Fixed{Phase: standing.Joining}}).Handler()
 		for _, e := range allEndpoints() {
 			served := e.role == public || strings.HasPrefix(e.pattern, "GET /debug/") ||
 				slices.Contains([]string{"status", "members", "join", "drain", "listSettings", "changeSetting"}, e.id)

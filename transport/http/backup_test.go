@@ -96,7 +96,7 @@ func TestBackupIsConsistentDuringChanges(t *testing.T) {
 
 // A node in no cluster has no data, and its empty backup could be mistaken for a valid one.
 func TestBackupFailsOnNodeWithoutCluster(t *testing.T) {
-	w := newFixture(t, func(c *floehttp.Config) { c.Group = apitest.EmptyGroup() })
+	w := newFixture(t, func(c *floehttp.Config) { c.Cluster = apitest.EmptyGroup() })
 	if code, body, _ := w.backup(t, "?stale=1"); code != 503 || apitest.Kind(body) != api.NotReady || !strings.Contains(body, "node n1 is in no cluster") {
 		t.Errorf("%d %.200q", code, body)
 	}

@@ -99,7 +99,7 @@ func TestMissingFieldIsRejectedAndNamed(t *testing.T) {
 // A request with an oversized header gets a 431, is disconnected, and counts as bad input.
 func TestOversizedHeaderIsRejected(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := fakenode.NewServer(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
+		s := fakenode.NewServer(floehttp.Config{Cluster: apitest.NewGroup(), Nodes: &nodes{}})
 		address, stop := listen(t, s)
 		c := memnet.Dial(t, address)
 		defer c.Close()

@@ -93,7 +93,7 @@ func (s *clientService) disconnect(ctx context.Context, r *http.Request) (api.Do
 	setAuditDetail(r, "disconnect %.100q", id)
 	var c api.Client
 	_, err := auth.Change{ // unlike replica.change, this needs no leader
-		Group: s.replica.Group, CatchUp: s.replica.standing.CatchUp, Decision: infoOf(r).passed.Load,
+		Cluster: s.replica.Cluster, CatchUp: s.replica.standing.CatchUp, Decision: infoOf(r).passed.Load,
 		Permit: func(*fsm.View) error { return infoOf(r).authorize() },
 		Submit: func(ctx context.Context) (err error) {
 			c, err = s.clients.Disconnect(ctx, id, permissionsIn(ctx))

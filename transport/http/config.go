@@ -22,8 +22,8 @@ import (
 	"floe/transport/standing"
 )
 
-// Group gives access to the replicated state, and keeps the audit log of its changes.
-type Group interface {
+// Cluster gives access to the replicated state, and keeps the audit log of its changes.
+type Cluster interface {
 	View() *fsm.View
 	// Changed returns a channel that is closed when the View next changes.
 	Changed() <-chan struct{}
@@ -31,7 +31,7 @@ type Group interface {
 	Read(ctx context.Context) (*fsm.View, error)
 	// ProposeEach proposes ops in order; see [cluster.Node.ProposeEach].
 	ProposeEach(ctx context.Context, ops []fsm.Op, from string) ([]fsm.Result, []error)
-	// RecordFailure logs a change that failed before it was proposed. The Group logs its proposals by itself.
+	// RecordFailure logs a change that failed before it was proposed. The Cluster logs its proposals by itself.
 	RecordFailure(op fsm.Op, from string, begun time.Time, err error)
 }
 
@@ -56,7 +56,7 @@ type Nodes interface {
 }
 
 // Events publishes events and opens connection-scoped subscriptions, which the API calls "native". Its errors are
-// *api.Error values or those of [Group].
+// *api.Error values or those of [Cluster].
 type Events interface {
 	Publish(ctx context.Context, p api.Publish) error
 	// Subscribe returns once events from any node will reach the stream. It waits only briefly for unresponsive nodes.
@@ -139,7 +139,7 @@ type Peers interface {
 // Config holds the dependencies of a [Server]. Every interface, function and pointer is required, except those that an
 // operator can turn off: Describe, TLS and Certificates.
 type Config struct {
-	Group    Group
+	Cluster  Cluster
 	Nodes    Nodes
 	Events   Events
 	Clusters Clusters
@@ -191,8 +191,8 @@ type Config struct {
 	MessageTraces MessageTraces
 	// Peers extends traces and the requests for failed events to the other nodes.
 	Peers Peers
-	// Cluster collects the traffic counters of all nodes.
-	Cluster Cluster
+	// Traffic collects the traffic counters of all nodes.
+	Traffic Traffic
 	// Collectors provide the node's metrics for /metrics, in addition to the Go runtime and process metrics.
 	Collectors []prometheus.Collector
 	// RefuseReserved rejects routes for the message types that RMR reserves for itself.

@@ -19,7 +19,7 @@ import (
 // Only connections that send data but no valid request count as bad input.
 func TestBadInputIsCounted(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := fakenode.NewServer(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
+		s := fakenode.NewServer(floehttp.Config{Cluster: apitest.NewGroup(), Nodes: &nodes{}})
 		address, stop := listen(t, s)
 
 		web := memnet.HTTPClient(t)
@@ -53,7 +53,7 @@ func TestBadInputIsCounted(t *testing.T) {
 // its request in pieces must not be mistaken for one.
 func TestNonHTTPClientIsDisconnectedImmediately(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := fakenode.NewServer(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
+		s := fakenode.NewServer(floehttp.Config{Cluster: apitest.NewGroup(), Nodes: &nodes{}})
 		address, stop := listen(t, s)
 		for _, tt := range []struct {
 			parts []string
@@ -92,7 +92,7 @@ func TestLogGivesReasonForClosedConnection(t *testing.T) {
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			lines := make(chan string, 16)
-			config := floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}, Log: hclog.New(&hclog.LoggerOptions{Output: lineWriter(lines)})}
+			config := floehttp.Config{Cluster: apitest.NewGroup(), Nodes: &nodes{}, Log: hclog.New(&hclog.LoggerOptions{Output: lineWriter(lines)})}
 			if c.tls {
 				config.TLS = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, errors.New("none") }}
 			}

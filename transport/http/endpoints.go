@@ -85,7 +85,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		history:  &historyService{replica: r, planner: plans, streams: streams},
 		backups: &backupService{replica: r, planner: plans, program: c.Program, tls: c.TLS != nil, log: log,
 			peerAddress: c.PeerAddress, findOriginal: c.FindOriginal},
-		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, cluster: c.Cluster},
+		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, allNodes: c.Traffic},
 		debug:    debugEndpoints(c.Flags),
 		traces:   traceEndpoints(c, r, incoming, streams),
 		members:  &memberService{replica: r, nodes: c.Nodes, backlogs: c.Backlogs},

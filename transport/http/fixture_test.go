@@ -71,7 +71,7 @@ type fixture struct {
 func newFixture(t *testing.T, change ...func(*floehttp.Config)) *fixture {
 	t.Helper()
 	w := &fixture{group: apitest.NewGroup(), nodes: &nodes{}}
-	config := floehttp.Config{Group: w.group, Nodes: w.nodes}
+	config := floehttp.Config{Cluster: w.group, Nodes: w.nodes}
 	for _, f := range change {
 		f(&config)
 	}

@@ -109,7 +109,7 @@ func TestRequestsStayWithinTheGrant(t *testing.T) {
 }
 
 // unnotified is a replica whose changes wake no goroutine.
-type unnotified struct{ floehttp.Group }
+type unnotified struct{ floehttp.Cluster }
 
 func (unnotified) Changed() <-chan struct{} { return nil }
 
@@ -119,7 +119,7 @@ func TestStreamFollowsItsGrant(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				w, events, denials := teamFixture(t, func(c *floehttp.Config) {
 					if !notified {
-						c.Group = unnotified{c.Group}
+						c.Cluster = unnotified{c.Cluster}
 					}
 				})
 				body, began := make(chan string), time.Now()
@@ -229,7 +229,7 @@ func (everyTopicCounted) CountSubscribers(context.Context, []string) api.Subscri
 }
 
 // pipelined proposes several ops at once, as a real cluster does. Like that, it checks no grant.
-type pipelined struct{ floehttp.Group }
+type pipelined struct{ floehttp.Cluster }
 
 func (g pipelined) ProposeEach(ctx context.Context, ops []fsm.Op, from string) (results []fsm.Result, errs []error) {
 	for _, op := range ops {
@@ -241,7 +241,7 @@ func (g pipelined) ProposeEach(ctx context.Context, ops []fsm.Op, from string) (
 
 func TestHandlersApplyTheGrant(t *testing.T) {
 	w, _, _ := teamFixture(t, func(c *floehttp.Config) {
-		c.Group, c.Clusters, c.Clients = pipelined{c.Group}, announcing{}, everyTopicCounted{}
+		c.Cluster, c.Clusters, c.Clients = pipelined{c.Cluster}, announcing{}, everyTopicCounted{}
 	})
 	start := w.group.View().Index
 	w.group.Must(fsm.CreateTopic{Name: "seen"}, fsm.Link{From: "seen", To: "a.x"}, fsm.Link{From: "a.x", To: "secret"},

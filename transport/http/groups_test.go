@@ -19,7 +19,7 @@ func groupAPI(version uint32) (*apitest.Group, apitest.Client) {
 	g := apitest.EmptyGroup()
 	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version},
 		fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
-	return g, apitest.Client{Handler: fakenode.NewServer(floehttp.Config{Group: g, Nodes: &nodes{}}).Handler()}
+	return g, apitest.Client{Handler: fakenode.NewServer(floehttp.Config{Cluster: g, Nodes: &nodes{}}).Handler()}
 }
 
 func TestGroupKeepsItsPrefetchUnlessARequestHasOne(t *testing.T) {

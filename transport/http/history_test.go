@@ -458,7 +458,7 @@ func (t trafficOf) Traffic(context.Context) (map[string]floehttp.NodeTraffic, []
 
 func TestTopSumsCountersOfAllNodes(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) {
-		c.Cluster = trafficOf{
+		c.Traffic = trafficOf{
 			"n1": {Events: api.Counts{Offered: 2}, Topics: []api.TopicTraffic{{Name: "A", Published: 2, Links: []api.LinkTraffic{{To: "B", Forwarded: 1}}}},
 				Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: api.Counts{Delivered: 4}}}, Routes: []api.RouteTraffic{{MType: 7, SubID: -1, Messages: 3}}},
 			"n2": {Events: api.Counts{Offered: 3, Dropped: 1}, Topics: []api.TopicTraffic{{Name: "A", Published: 5, Links: []api.LinkTraffic{{To: "B", Forwarded: 2}, {To: "C", Forwarded: 9}}}, {Name: "0"}},

@@ -121,7 +121,7 @@ func laggingServer(t *testing.T, missed fsm.Op) (*Server, *lagging) {
 		t.Fatal(err)
 	}
 	return NewComplete(Config{
-		Group: l, Nodes: l, Standing: laggingStanding{l}, Clusters: anyCluster{},
+		Cluster: l, Nodes: l, Standing: laggingStanding{l}, Clusters: anyCluster{},
 		Behind:         func(_ context.Context, index uint64) []string { return []string{"n2", fmt.Sprint(index)} },
 		OldManager:     func(*derive.Facts, []string) (none OldManager, _ error) { return none, nil },
 		ExportIceStorm: func(context.Context, *fsm.View, string, string) (none api.IceStormExport, _ error) { return none, nil },

@@ -218,7 +218,7 @@ func TestBatchBlamesNoNamesakeForADuplicateLink(t *testing.T) {
 
 // viewBehindRead is a group whose View stays at stale, once that is set.
 type viewBehindRead struct {
-	floehttp.Group
+	floehttp.Cluster
 	stale *fsm.View
 }
 
@@ -226,14 +226,14 @@ func (g *viewBehindRead) View() *fsm.View {
 	if g.stale != nil {
 		return g.stale
 	}
-	return g.Group.View()
+	return g.Cluster.View()
 }
 
 func TestCostChangeOnAStaleNodeKeepsTheNewAddress(t *testing.T) {
 	group := &viewBehindRead{}
 	w, _, _ := teamFixture(t, func(c *floehttp.Config) {
-		group.Group = c.Group
-		c.Group = group
+		group.Cluster = c.Cluster
+		c.Cluster = group
 	})
 	w.group.Must(fsm.Link{From: "a.x", Remote: iceTarget("Old", "X", "@one")})
 	group.stale = w.group.View()

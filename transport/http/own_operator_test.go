@@ -80,7 +80,7 @@ func TestOutdatedNodeIsInspectedOnlyFromItsMachineWithItsCertificate(t *testing.
 			"not about the node":  {outdated, "GET /v1/topics?unknown=1", here, own, 503},
 			"not outdated":        {standing.Fixed{}, "GET /v1/status", here, own, 401},
 		} {
-			h := NewComplete(Config{Group: group, Nodes: stubNodes{}, TLS: &tls.Config{}, Certificates: source, Standing: c.standing}).Handler()
+			h := NewComplete(Config{Cluster: group, Nodes: stubNodes{}, TLS: &tls.Config{}, Certificates: source, Standing: c.standing}).Handler()
 			got := statusOf(h, c.request, "", func(r *http.Request) {
 				*r = *r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv6loopback}))
 				r.RemoteAddr = c.from

@@ -10,7 +10,7 @@ import (
 )
 
 func TestUnknownOrRepeatedParameterIsRejected(t *testing.T) {
-	h := NewComplete(Config{Group: readOnlyGroup(), Nodes: stubNodes{}}).Handler()
+	h := NewComplete(Config{Cluster: readOnlyGroup(), Nodes: stubNodes{}}).Handler()
 	send := func(method, target string) (int, string) {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader("{}")))
@@ -62,7 +62,7 @@ func TestUnknownOrRepeatedParameterIsRejected(t *testing.T) {
 func TestInvalidFloeHeadersAreRejected(t *testing.T) {
 	g := readOnlyGroup()
 	g.View().ClusterID = "c"
-	h := NewComplete(Config{Group: g, Nodes: stubNodes{}}).Handler()
+	h := NewComplete(Config{Cluster: g, Nodes: stubNodes{}}).Handler()
 	send := func(path, name, value string) (int, string) {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
 		r.Header.Set(name, value)
@@ -88,7 +88,7 @@ func TestInvalidFloeHeadersAreRejected(t *testing.T) {
 
 // Handlers rely on checkQuery, so no missing or malformed parameter may reach them.
 func TestEveryParameterIsValidated(t *testing.T) {
-	h := NewComplete(Config{Group: readOnlyGroup(), Nodes: stubNodes{}}).Handler()
+	h := NewComplete(Config{Cluster: readOnlyGroup(), Nodes: stubNodes{}}).Handler()
 	for _, e := range allEndpoints() {
 		method, path, _ := strings.Cut(e.pattern, " ")
 		refuses := func(name, want string, values ...string) {

@@ -26,9 +26,9 @@ func durableAPI(t *testing.T, dir string) http.Handler {
 		fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "slow"}}})
 	budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 64 << 10})
 	t.Cleanup(budget.Close)
-	hub := delivery.New(delivery.Config{Group: g, Opener: senders{}, Budget: budget})
-	events := nativePublisher{native: native.New(native.Config{Group: g, Hub: hub})}
-	return fakenode.NewServer(floehttp.Config{Group: g, Nodes: &nodes{}, Figures: hub, Events: events}).Handler()
+	hub := delivery.New(delivery.Config{Cluster: g, Opener: senders{}, Budget: budget})
+	events := nativePublisher{native: native.New(native.Config{Cluster: g, Hub: hub})}
+	return fakenode.NewServer(floehttp.Config{Cluster: g, Nodes: &nodes{}, Figures: hub, Events: events}).Handler()
 }
 
 func TestPoliciesAreValidatedAndShownWithTheirTopics(t *testing.T) {
@@ -82,7 +82,7 @@ func TestGroupIsRefusedUntilAnUpgradedNodeHasLed(t *testing.T) {
 	g := apitest.EmptyGroup()
 	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.OldestServed},
 		fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
-	h := fakenode.NewServer(floehttp.Config{Group: g, Nodes: &nodes{}}).Handler()
+	h := fakenode.NewServer(floehttp.Config{Cluster: g, Nodes: &nodes{}}).Handler()
 	const group, want = `{"topic":"a","name":"g"}`, `"message":".*needs cluster version 10, the cluster is at 9`
 	for path, body := range map[string]string{"/v1/groups": group, "/v1/groups/plan": group, "/v1/apply": `{"script":"group add a g"}`} {
 		w := httptest.NewRecorder()

@@ -25,11 +25,11 @@ const (
 	timeoutMargin = 100 * time.Millisecond
 )
 
-// replica gives handlers access to the replicated state. It adds what a request needs beyond [Group]: stale reads,
+// replica gives handlers access to the replicated state. It adds what a request needs beyond [Cluster]: stale reads,
 // the headers that let a client read its own changes, and the limits of the caller's grant. View returns the complete
 // state, so a handler that calls it must apply the grant itself.
 type replica struct {
-	Group
+	Cluster
 	node     localNode
 	standing standing.Source
 	behind   func(ctx context.Context, index uint64) []string
@@ -191,7 +191,7 @@ func (p *replica) readAll(ctx context.Context) (*fsm.View, error) {
 	if err := p.check(standing.Read); err != nil {
 		return nil, err
 	}
-	v, err := p.Group.Read(ctx)
+	v, err := p.Cluster.Read(ctx)
 	if info := infoIn(ctx); err == nil && !info.changed.Load() {
 		err = info.authorize()
 	}
@@ -212,7 +212,7 @@ func (p *replica) changeFrom(ctx context.Context, op fsm.Op, from string, submit
 // Propose submits op if the caller's grant permits it.
 func (p *replica) Propose(ctx context.Context, op fsm.Op, from string) (result fsm.Result, err error) {
 	_, err = p.changeFrom(ctx, op, from, func(ctx context.Context) (err error) {
-		result, err = p.Group.Propose(ctx, op, from)
+		result, err = p.Cluster.Propose(ctx, op, from)
 		return err
 	})
 	return result, err
@@ -248,7 +248,7 @@ func (p *replica) proposeEach(ctx context.Context, r *http.Request, ops []fsm.Op
 		for permitted < len(ops) && v.Permits(permissionsIn(ctx), ops[permitted]) == nil {
 			permitted++
 		}
-		results, errs = p.Group.ProposeEach(ctx, ops[:permitted], source(r))
+		results, errs = p.Cluster.ProposeEach(ctx, ops[:permitted], source(r))
 		return errs[0]
 	})
 	if !submitted {

@@ -21,7 +21,9 @@ type changingGroup struct {
 	views int
 }
 
-func changeOnEveryView(c *floehttp.Config) { c.Group = &changingGroup{Group: c.Group.(*apitest.Group)} }
+func changeOnEveryView(c *floehttp.Config) {
+	c.Cluster = &changingGroup{Group: c.Cluster.(*apitest.Group)}
+}
 
 func (g *changingGroup) View() *fsm.View {
 	v := g.Group.View()
@@ -98,7 +100,7 @@ func TestStaleReadCannotWaitBeyondTheRemovalOfItsToken(t *testing.T) {
 func TestStaleReadThatWaitsForTheFirstStateNeedsItsTokens(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := apitest.EmptyGroup()
-		w := newFixture(t, func(c *floehttp.Config) { c.Group = g })
+		w := newFixture(t, func(c *floehttp.Config) { c.Cluster = g })
 		joined := time.AfterFunc(time.Second, func() {
 			g.Must(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion}, tokenNamed("root", fsm.RoleCluster))
 		})
@@ -110,7 +112,7 @@ func TestStaleReadThatWaitsForTheFirstStateNeedsItsTokens(t *testing.T) {
 }
 
 func TestEmptyReplicaIsNotReadAsAnEmptyCluster(t *testing.T) {
-	w := newFixture(t, func(c *floehttp.Config) { c.Group = apitest.EmptyGroup() })
+	w := newFixture(t, func(c *floehttp.Config) { c.Cluster = apitest.EmptyGroup() })
 	for _, path := range []string{"topics", "links", "subscribers", "graph", "export", "routes", "meids", "apps", "history",
 		"watch", "tokens", "access", "policies", "clusters", "backup"} {
 		w.run(t, []step{{"GET", "/v1/" + path + "?stale=1", nil, 503, "not_ready"}})

@@ -33,7 +33,7 @@ func TestEveryEndpointHasAGrantRule(t *testing.T) {
 		t.Fatal(err)
 	}
 	denials := 0
-	s := NewComplete(Config{Group: g, Nodes: stubNodes{}, Denied: func(string, error) { denials++ }})
+	s := NewComplete(Config{Cluster: g, Nodes: stubNodes{}, Denied: func(string, error) { denials++ }})
 	for _, e := range allEndpoints() {
 		if e.role == public {
 			continue
@@ -59,7 +59,7 @@ func TestEveryEndpointHasAGrantRule(t *testing.T) {
 func TestDefaultDenyLeavesOnlyStatusAndMembersOpen(t *testing.T) {
 	g := readOnlyGroup(fsm.Token{Name: "ops", Role: fsm.RoleOperate, Hash: fsm.HashToken("ops")})
 	g.View().Grants, _ = g.View().Grants.WithPolicy(access.Policy{Deny: true})
-	h := NewComplete(Config{Group: g, Nodes: stubNodes{}}).Handler()
+	h := NewComplete(Config{Cluster: g, Nodes: stubNodes{}}).Handler()
 	for _, e := range allEndpoints() {
 		if e.role == public {
 			continue

@@ -22,14 +22,14 @@ import (
 // chain serves n topics that are linked in a chain and known to the hub.
 func chain(n int) http.Handler {
 	g := apitest.NewGroup()
-	hub := delivery.New(delivery.Config{Group: g})
+	hub := delivery.New(delivery.Config{Cluster: g})
 	for i := range n {
 		name := fmt.Sprint("t", i)
 		g.Must(fsm.CreateTopic{Name: name}, fsm.Link{From: name, To: fmt.Sprint("t", max(0, i-1))})
 		hub.Topic(name)
 	}
-	events := nativePublisher{native: native.New(native.Config{Group: g, Hub: hub})}
-	return fakenode.NewServer(floehttp.Config{Group: g, Nodes: &nodes{}, Figures: hub, Events: events}).Handler()
+	events := nativePublisher{native: native.New(native.Config{Cluster: g, Hub: hub})}
+	return fakenode.NewServer(floehttp.Config{Cluster: g, Nodes: &nodes{}, Figures: hub, Events: events}).Handler()
 }
 
 // nativePublisher publishes as a node does. It cannot subscribe.

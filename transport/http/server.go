@@ -59,10 +59,10 @@ type Server struct {
 func New(config Config) *Server {
 	log := config.Log
 	stopping, stopStreams := context.WithCancel(context.Background())
-	authorizer := &auth.Authorizer{Group: config.Group, Certificates: config.Certificates, TLS: config.TLS != nil}
+	authorizer := &auth.Authorizer{Cluster: config.Cluster, Certificates: config.Certificates, TLS: config.TLS != nil}
 	rt := &router{
 		replica: &replica{
-			Group: config.Group, node: config.Nodes, standing: config.Standing, behind: config.Behind,
+			Cluster: config.Cluster, node: config.Nodes, standing: config.Standing, behind: config.Behind,
 		},
 		access:   &accessControl{authorizer, config.Denied},
 		failures: newErrorCounter(log),
@@ -74,7 +74,7 @@ func New(config Config) *Server {
 	metrics := newMetrics(config.Collectors, rt.scraperPermissions, rt.failures, log)
 	rt.endpoints = endpointTable(s, rt.checkScraper(metrics))
 
-	apiHandler := rt.knownHosts(rt.apiHandler(), func() bool { return config.Group.View().HasRights() })
+	apiHandler := rt.knownHosts(rt.apiHandler(), func() bool { return config.Cluster.View().HasRights() })
 	healthHandler := rt.knownHosts(rt.healthHandler(), func() bool { return false })
 	servers := newHTTPServers(apiHandler, healthHandler, config.TLS, log)
 	return &Server{router: rt, streams: &s.events.open, servers: servers, stopStreams: stopStreams}

@@ -150,7 +150,7 @@ func (p *replica) change(ctx context.Context, op fsm.Op, submit func(context.Con
 		return false, err
 	}
 	submitted, err = auth.Change{
-		Group: p.Group, CatchUp: p.standing.CatchUp, Submit: submit, Decision: info.passed.Load,
+		Cluster: p.Cluster, CatchUp: p.standing.CatchUp, Submit: submit, Decision: info.passed.Load,
 		Permit: func(v *fsm.View) error {
 			if err := info.authorize(); err != nil {
 				return err

@@ -13,7 +13,7 @@ import (
 )
 
 // suggestNames adds "did you mean" suggestions to an error about an unknown topic, cluster or token.
-func suggestNames(group Group, p *access.Permissions, err error) error {
+func suggestNames(group Cluster, p *access.Permissions, err error) error {
 	var refusal *fsm.Refusal
 	if !errors.As(err, &refusal) {
 		return err

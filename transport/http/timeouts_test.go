@@ -52,7 +52,7 @@ func withTimedServer(t *testing.T, test func(s *timedServer)) {
 	virtual.Test(t, func(t *testing.T) {
 		s := &timedServer{t: t, group: apitest.NewGroup(), stream: &endless{}, log: &bytes.Buffer{}, port: make(pipeListener)}
 		s.group.Must(fsm.CreateTopic{Name: "A"})
-		s.Server = fakenode.NewServer(floehttp.Config{Group: s.group, Nodes: &nodes{}, Events: s.stream, Log: hclog.New(&hclog.LoggerOptions{Output: s.log})})
+		s.Server = fakenode.NewServer(floehttp.Config{Cluster: s.group, Nodes: &nodes{}, Events: s.stream, Log: hclog.New(&hclog.LoggerOptions{Output: s.log})})
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(s.port) }()
 		t.Cleanup(func() { // runs after the connections are closed

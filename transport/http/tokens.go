@@ -205,7 +205,7 @@ func (s *tokenService) remove(ctx context.Context, r *http.Request) (api.Removed
 			// through whichever node. This function then runs again. So two removals cannot together open the cluster.
 			ctx = fsm.WithAuthor(ctx, nil)
 		}
-		result, err := s.replica.Group.Propose(ctx, op, source(r))
+		result, err := s.replica.Cluster.Propose(ctx, op, source(r))
 		noteProposed(ctx, result)
 		return err
 	})

@@ -123,7 +123,7 @@ func (t *liveTrace) begin(ctx context.Context, wait time.Duration) api.TraceLine
 }
 
 func (t *liveTrace) beginOn(ctx context.Context, node string) (traceSource, error) {
-	s := &remoteSource{peers: t.service.peers, group: t.service.replica, node: node, id: t.id, client: t.spec.Client}
+	s := &remoteSource{peers: t.service.peers, cluster: t.service.replica, node: node, id: t.id, client: t.spec.Client}
 	if err := s.begin(ctx, t.spec); err != nil {
 		return nil, err
 	}

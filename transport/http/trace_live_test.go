@@ -61,7 +61,7 @@ type tracing struct {
 func newTracing(t *testing.T, change ...func(*floehttp.Config)) *tracing {
 	tr := &tracing{}
 	tr.fixture = newFixture(t, append(change, func(c *floehttp.Config) {
-		tr.hub = delivery.New(delivery.Config{Group: c.Group.(*apitest.Group), Opener: senders{}, Queue: delivery.Limits{Events: 2}})
+		tr.hub = delivery.New(delivery.Config{Cluster: c.Cluster.(*apitest.Group), Opener: senders{}, Queue: delivery.Limits{Events: 2}})
 		c.EventTraces = tr.hub
 	})...)
 	tr.server = memnet.ServeHTTP(t, tr.Handler)

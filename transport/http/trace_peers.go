@@ -44,7 +44,7 @@ type traceCall struct {
 // remoteSource implements traceSource for another node.
 type remoteSource struct {
 	peers    Peers
-	group    Group
+	cluster  Cluster
 	node, id string
 	client   access.Client
 }
@@ -53,7 +53,7 @@ type remoteSource struct {
 func (s *remoteSource) begin(ctx context.Context, spec traceSpec) error {
 	ctx, cancel := context.WithTimeout(ctx, traceCallTimeout)
 	defer cancel()
-	_, err := s.call(ctx, beginTraceMethod, traceCall{Spec: spec, Index: s.group.View().Index})
+	_, err := s.call(ctx, beginTraceMethod, traceCall{Spec: spec, Index: s.cluster.View().Index})
 	if err != nil && errors.Is(ctx.Err(), context.Canceled) { // the client left, and the node may have begun
 		s.end()
 	}
@@ -80,13 +80,13 @@ func (s *remoteSource) call(ctx context.Context, method string, request traceCal
 func (s *remoteSource) poll(ctx context.Context, wait time.Duration) (api.TraceLine, error) {
 	ctx, cancel := context.WithTimeout(ctx, tracePollTimeout)
 	defer cancel()
-	request, before := traceCall{Wait: wait}, s.group.View()
+	request, before := traceCall{Wait: wait}, s.cluster.View()
 	limits := before.Grants.For(s.client)
 	if limits != nil {
 		request.Index = before.Index
 	}
 	line, err := s.call(ctx, pollTraceMethod, request)
-	if line.Event != nil && !sameGrant(s.group.View().Grants.For(s.client), limits) {
+	if line.Event != nil && !sameGrant(s.cluster.View().Grants.For(s.client), limits) {
 		line.Event, line.Missed = nil, line.Missed+1
 	}
 	return line, err

@@ -64,7 +64,7 @@ func newTracedCluster(t *testing.T) *tracedCluster {
 		shared.Must(fsm.SetMember{Member: fsm.Member{ID: id}})
 		c.ports[id] = &peerPort{c, map[string]peerHandler{}}
 		c.nodes[id] = newTracing(t, func(config *floehttp.Config) {
-			config.Group, config.Nodes, config.Peers = shared, namedNode{&nodes{}, id}, c.ports[id]
+			config.Cluster, config.Nodes, config.Peers = shared, namedNode{&nodes{}, id}, c.ports[id]
 		})
 	}
 	c.tracing = c.nodes["n1"]

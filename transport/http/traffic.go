@@ -15,10 +15,10 @@ import (
 
 // trafficService serves traffic counters.
 type trafficService struct {
-	replica *replica
-	figures Figures
-	natives Natives
-	cluster Cluster
+	replica  *replica
+	figures  Figures
+	natives  Natives
+	allNodes Traffic
 }
 
 // traffic returns this node's counters by topic and link, for the named topics or for all. It needs no leader.
@@ -99,8 +99,8 @@ func topicTraffic(v *fsm.View, t *topics.Topic, counted delivery.TopicStats, str
 	return out
 }
 
-// Cluster collects traffic counters from all nodes.
-type Cluster interface {
+// Traffic collects traffic counters from all nodes.
+type Traffic interface {
 	// Traffic returns each responding node's counters by id, and the unresponsive nodes. It takes at most a second.
 	Traffic(ctx context.Context) (by map[string]NodeTraffic, missing []string)
 }
@@ -121,7 +121,7 @@ type NodeTraffic struct {
 func (s *trafficService) top(ctx context.Context, _ *http.Request) (api.Top, error) {
 	out := api.Top{Node: s.replica.node.ID(), Nodes: []string{}, Missing: []string{}, Topics: []api.TopicTraffic{},
 		Endpoints: []api.EndpointTraffic{}, Routes: []api.RouteTraffic{}}
-	by, missing := s.cluster.Traffic(ctx)
+	by, missing := s.allNodes.Traffic(ctx)
 	topics, endpoints, routes := map[string]*api.TopicTraffic{}, map[string]*api.EndpointTraffic{}, map[[2]int32]uint64{}
 	for _, id := range slices.Sorted(maps.Keys(by)) {
 		n := visibleTraffic(permissionsIn(ctx), by[id])

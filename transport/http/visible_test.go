@@ -23,7 +23,7 @@ import (
 )
 
 // readerGroup is a rootGroup in which the token "team" and httptest's client address may read a and west/>.
-func readerGroup(t *testing.T) Group {
+func readerGroup(t *testing.T) Cluster {
 	patterns := []string{"a", "west/>"}
 	return rootGroup(t,
 		fsm.SetToken{Token: fsm.Token{Name: "team", Role: fsm.RoleRead, Hash: fsm.HashToken("team")}},
@@ -32,7 +32,7 @@ func readerGroup(t *testing.T) Group {
 }
 
 // rootGroup has the topics a and secret, the administrator's token "root", and the result of further ops.
-func rootGroup(t *testing.T, ops ...fsm.Op) Group {
+func rootGroup(t *testing.T, ops ...fsm.Op) Cluster {
 	g := fakecluster.New(fsm.New(fsm.Config{}))
 	first := []fsm.Op{fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion}, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "secret"},
 		fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root")}}}
@@ -72,7 +72,7 @@ func (troubledNodes) Status(context.Context) api.Status {
 }
 
 func TestStatusUnderAGrantNamesNoTopic(t *testing.T) {
-	s := NewComplete(Config{Group: readerGroup(t), Nodes: troubledNodes{}})
+	s := NewComplete(Config{Cluster: readerGroup(t), Nodes: troubledNodes{}})
 	var got api.Status
 	if err := json.Unmarshal([]byte(bodyFor(s, "team", "/v1/status")), &got); err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func TestStatusUnderAGrantNamesNoTopic(t *testing.T) {
 // formerMember returns the server of a removed node, which cannot know whether the token "root" still exists.
 func formerMember(t *testing.T) *Server {
 	removed := standing.Fixed{Phase: standing.Former, Node: "n1", Cause: errors.New("node n1 was removed")}
-	return NewComplete(Config{Group: rootGroup(t), Nodes: troubledNodes{}, Standing: removed})
+	return NewComplete(Config{Cluster: rootGroup(t), Nodes: troubledNodes{}, Standing: removed})
 }
 
 func TestFormerMemberServesOnlyRequestsAboutItself(t *testing.T) {
@@ -139,7 +139,7 @@ func TestFormerMemberShowsItsFailedEventsOnlyOnItsMachine(t *testing.T) {
 }
 
 func TestFormerMemberWithoutAuthenticationServesItsLastState(t *testing.T) {
-	s := NewComplete(Config{Group: rootGroup(t, fsm.DropToken{Name: "root"}), Nodes: troubledNodes{}, Standing: standing.Fixed{Phase: standing.Former}})
+	s := NewComplete(Config{Cluster: rootGroup(t, fsm.DropToken{Name: "root"}), Nodes: troubledNodes{}, Standing: standing.Fixed{Phase: standing.Former}})
 	for _, path := range []string{"/v1/topics?stale=1", "/v1/failed?stale=1", "/v1/traffic", "/v1/status"} {
 		got := responseFor(s.Handler(), "", requestFrom(t, "192.0.2.1:1", path))
 		if got.Code != http.StatusOK || strings.Contains(got.Body.String(), "on its machine") {
@@ -185,7 +185,7 @@ func TestMetricsUnderAGrantNameOnlyVisibleTopics(t *testing.T) {
 	if families, _ := (visibleMetrics{registry, readerGroup(t).View().Grants.Of("token:team")}).Gather(); len(families) != 2 {
 		t.Errorf("%d families, want no empty ones", len(families))
 	}
-	s := NewComplete(Config{Group: readerGroup(t), Nodes: stubNodes{}, Collectors: gauges})
+	s := NewComplete(Config{Cluster: readerGroup(t), Nodes: stubNodes{}, Collectors: gauges})
 	for _, token := range []string{"root", "team"} {
 		got := bodyFor(s, token, "/metrics")
 		if !strings.Contains(got, "shown{") || !strings.Contains(got, "other{") || strings.Contains(got, "secret") != (token == "root") {
@@ -208,17 +208,17 @@ func TestMetricsNameTopicsOnlyToScrapersThatMaySeeThem(t *testing.T) {
 		token            string
 		onAPI, onMetrics []string
 	}{
-		{"no authentication", Config{Group: readOnlyGroup()}, "", all, all},
-		{"TLS", Config{Group: readOnlyGroup(), TLS: new(tls.Config)}, "", none, all},
-		{"no token", Config{Group: withoutGrants}, "", none, all},
-		{"wrong token", Config{Group: withoutGrants}, "wrong", nil, all},
-		{"token", Config{Group: withoutGrants}, "root", all, all},
-		{"token with a grant", Config{Group: readerGroup(t)}, "team", granted, granted},
-		{"address with a grant", Config{Group: readerGroup(t)}, "", none, granted},
-		{"address with a grant, wrong token", Config{Group: readerGroup(t)}, "wrong", nil, granted},
-		{"former member", Config{Group: withoutGrants, Standing: standing.Fixed{Phase: standing.Former}}, "root", none, none},
-		{"former member, no authentication", Config{Group: readOnlyGroup(), Standing: standing.Fixed{Phase: standing.Former}}, "", all, all},
-		{"outdated member", Config{Group: withoutGrants, Standing: standing.Fixed{Phase: standing.Outdated}}, "root", none, none},
+		{"no authentication", Config{Cluster: readOnlyGroup()}, "", all, all},
+		{"TLS", Config{Cluster: readOnlyGroup(), TLS: new(tls.Config)}, "", none, all},
+		{"no token", Config{Cluster: withoutGrants}, "", none, all},
+		{"wrong token", Config{Cluster: withoutGrants}, "wrong", nil, all},
+		{"token", Config{Cluster: withoutGrants}, "root", all, all},
+		{"token with a grant", Config{Cluster: readerGroup(t)}, "team", granted, granted},
+		{"address with a grant", Config{Cluster: readerGroup(t)}, "", none, granted},
+		{"address with a grant, wrong token", Config{Cluster: readerGroup(t)}, "wrong", nil, granted},
+		{"former member", Config{Cluster: withoutGrants, Standing: standing.Fixed{Phase: standing.Former}}, "root", none, none},
+		{"former member, no authentication", Config{Cluster: readOnlyGroup(), Standing: standing.Fixed{Phase: standing.Former}}, "", all, all},
+		{"outdated member", Config{Cluster: withoutGrants, Standing: standing.Fixed{Phase: standing.Outdated}}, "root", none, none},
 	} {
 		test.config.Nodes, test.config.Collectors = stubNodes{}, []prometheus.Collector{events}
 		s := NewComplete(test.config)
@@ -246,12 +246,12 @@ func TestScrapeOfTheAPIListenerFailsWithAnInvalidToken(t *testing.T) {
 		token  string
 		want   int
 	}{
-		{"unknown token", Config{Group: rootGroup(t)}, "wrong", 401},
-		{"expired token", Config{Group: rootGroup(t, expired)}, "old", 401},
-		{"no token", Config{Group: rootGroup(t)}, "", 200},
-		{"no authentication", Config{Group: readOnlyGroup()}, "wrong", 200},
-		{"joining node", Config{Group: readOnlyGroup(), TLS: new(tls.Config), Standing: standing.Fixed{Phase: standing.Joining}}, "root", 200},
-		{"former member", Config{Group: rootGroup(t), Standing: standing.Fixed{Phase: standing.Former}}, "newer", 200},
+		{"unknown token", Config{Cluster: rootGroup(t)}, "wrong", 401},
+		{"expired token", Config{Cluster: rootGroup(t, expired)}, "old", 401},
+		{"no token", Config{Cluster: rootGroup(t)}, "", 200},
+		{"no authentication", Config{Cluster: readOnlyGroup()}, "wrong", 200},
+		{"joining node", Config{Cluster: readOnlyGroup(), TLS: new(tls.Config), Standing: standing.Fixed{Phase: standing.Joining}}, "root", 200},
+		{"former member", Config{Cluster: rootGroup(t), Standing: standing.Fixed{Phase: standing.Former}}, "newer", 200},
 	} {
 		test.config.Nodes = stubNodes{}
 		got := responseFor(NewComplete(test.config).Handler(), test.token, httptest.NewRequest("GET", "/metrics", nil))
@@ -284,7 +284,7 @@ func TestHiddenSeriesThatAlertsReadRemainWithoutNames(t *testing.T) {
 		waits.WithLabelValues(g.topic, g.name).Set(g.wait)
 		workers.WithLabelValues(g.topic, g.name).Set(g.workers)
 	}
-	s := NewComplete(Config{Group: readerGroup(t), Nodes: stubNodes{}, Collectors: []prometheus.Collector{states, ages, links, waits, workers}})
+	s := NewComplete(Config{Cluster: readerGroup(t), Nodes: stubNodes{}, Collectors: []prometheus.Collector{states, ages, links, waits, workers}})
 
 	var got []string
 	for line := range strings.SplitSeq(bodyFor(s, "team", "/metrics"), "\n") {
@@ -309,7 +309,7 @@ func TestHiddenSeriesThatAlertsReadRemainWithoutNames(t *testing.T) {
 }
 
 func TestTLSAloneTurnsAuthenticationOn(t *testing.T) {
-	s := NewComplete(Config{Group: readOnlyGroup(), Nodes: stubNodes{}, TLS: new(tls.Config)})
+	s := NewComplete(Config{Cluster: readOnlyGroup(), Nodes: stubNodes{}, TLS: new(tls.Config)})
 	if got := bodyFor(s, "", "/v1/topics"); !strings.Contains(got, "or a certificate") {
 		t.Error(got)
 	}
@@ -329,14 +329,14 @@ func TestAuditLineOfAFailedAnonymousRequest(t *testing.T) {
 }
 
 func TestTopicDestroyedDuringATraceHasNoLinksThatAGrantHides(t *testing.T) {
-	if s := (&traceService{replica: &replica{Group: readerGroup(t)}}); s.hasHiddenLinks(t.Context(), 99) {
+	if s := (&traceService{replica: &replica{Cluster: readerGroup(t)}}); s.hasHiddenLinks(t.Context(), 99) {
 		t.Error("it has hidden links")
 	}
 }
 
 func TestCheckForPlaintextIsNoErrorAndRevealsTheMetricsListenerOfANodeWithTLS(t *testing.T) {
 	for want, config := range map[string]*tls.Config{"": nil, "true": {}} {
-		s := NewComplete(Config{Group: rootGroup(t), Nodes: stubNodes{}, TLS: config})
+		s := NewComplete(Config{Cluster: rootGroup(t), Nodes: stubNodes{}, TLS: config})
 		for listener, want := range map[*http.Server]string{s.servers.api: "", s.servers.health: want} {
 			got := responseFor(listener.Handler, "", httptest.NewRequest("GET", "http://localhost/v1/", nil))
 			if got.Code != http.StatusNotFound || got.Header().Get("Floe-TLS") != want {

@@ -147,7 +147,7 @@ func (c *callers) admits(r *server.Request) bool {
 }
 
 // allow returns an error if the access rules forbid r.
-func (f *Face) allow(r *server.Request, s server.Servant) error {
+func (f *Service) allow(r *server.Request, s server.Servant) error {
 	operation := string(r.Operation)
 	switch s.(type) {
 	case *publisher, *privatePublisher:
@@ -158,8 +158,8 @@ func (f *Face) allow(r *server.Request, s server.Servant) error {
 
 // allowSubscriber applies the rules for the operations of an object of this cluster, if a subscriber is named like one.
 // A node would call it with its own address and certificate, and an event can name any operation.
-func (f *Face) allowSubscriber(r *server.Request, subscriber proto.Identity) error {
-	for _, operation := range operationsOf(f.group.View(), subscriber) {
+func (f *Service) allowSubscriber(r *server.Request, subscriber proto.Identity) error {
+	for _, operation := range operationsOf(f.cluster.View(), subscriber) {
 		if err := f.allowOperation(r, operation); err != nil {
 			return err
 		}
@@ -186,7 +186,7 @@ func operationsOf(v *fsm.View, id proto.Identity) []string {
 	return nil
 }
 
-func (f *Face) allowOperation(r *server.Request, operation string) error {
+func (f *Service) allowOperation(r *server.Request, operation string) error {
 	c, ruled := f.config.Access.rules[operation]
 	if !ruled || c.admits(r) {
 		return nil
@@ -210,7 +210,7 @@ type refusals struct {
 	logged seldom.Lines[string]
 }
 
-func (x *refusals) add(f *Face, operation, peer string) {
+func (x *refusals) add(f *Service, operation, peer string) {
 	x.counts[slices.Index(categoryNames, categoryOf[operation])].Add(1)
 	const message = "request refused by --ice-allow"
 	if withheld, ok := x.logged.May(message, "", time.Now()); ok {
@@ -219,7 +219,7 @@ func (x *refusals) add(f *Face, operation, peer string) {
 }
 
 // Refused returns the number of requests that Config.Access has rejected, by category of operation.
-func (f *Face) Refused() map[string]uint64 {
+func (f *Service) Refused() map[string]uint64 {
 	by := map[string]uint64{}
 	for i, word := range categoryNames {
 		by[word] = f.refusals.counts[i].Load()

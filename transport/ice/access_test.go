@@ -82,7 +82,7 @@ func TestAccessRulesRejectForbiddenRequests(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			f := startFace(t, newGroup(t, "IceStorm", fsm.CreateTopic{Name: "A"}), func(c *Config) { c.Access = access })
+			f := startService(t, newGroup(t, "IceStorm", fsm.CreateTopic{Name: "A"}), func(c *Config) { c.Access = access })
 			c := f.dial(t)
 			check := func(what string, want bool, err error) {
 				t.Helper()

@@ -40,7 +40,7 @@ type hostPort struct {
 }
 
 // addressesIn returns the addresses in v. They are recomputed only when the members or servers change.
-func (f *Face) addressesIn(v *fsm.View) *addresses {
+func (f *Service) addressesIn(v *fsm.View) *addresses {
 	if a := f.addresses.Load(); a != nil && a.current(v) {
 		return a
 	}
@@ -61,7 +61,7 @@ func first[E any](s []E) *E {
 	return &s[0]
 }
 
-func (f *Face) compile(v *fsm.View) *addresses {
+func (f *Service) compile(v *fsm.View) *addresses {
 	a := &addresses{
 		members: first(v.Members),
 		servers: first(v.Servers),
@@ -96,7 +96,7 @@ func (a *addresses) addOwn(endpoints []proto.Endpoint) {
 
 // ring returns this node, whether it is a voter or not, followed by the other voters in cyclic order of their ids. The
 // nodes of a large cluster therefore advertise different subsets.
-func (f *Face) ring(v *fsm.View) []string {
+func (f *Service) ring(v *fsm.View) []string {
 	ids := []string{f.config.Node}
 	var before []string
 	for _, s := range v.Servers {
@@ -113,7 +113,7 @@ func (f *Face) ring(v *fsm.View) []string {
 
 // endpointsOf returns a node's endpoints. It returns nil if they cannot be parsed, which can happen when that node runs
 // a newer release.
-func (f *Face) endpointsOf(v *fsm.View, id string) []proto.Endpoint {
+func (f *Service) endpointsOf(v *fsm.View, id string) []proto.Endpoint {
 	if id == f.config.Node {
 		return f.own
 	}
@@ -122,7 +122,7 @@ func (f *Face) endpointsOf(v *fsm.View, id string) []proto.Endpoint {
 }
 
 // eventEndpointsOf is like endpointsOf, but for the objects that receive events.
-func (f *Face) eventEndpointsOf(v *fsm.View, id string) []proto.Endpoint {
+func (f *Service) eventEndpointsOf(v *fsm.View, id string) []proto.Endpoint {
 	if id == f.config.Node {
 		return f.ownEvents
 	}
@@ -130,7 +130,7 @@ func (f *Face) eventEndpointsOf(v *fsm.View, id string) []proto.Endpoint {
 	return f.parseRecorded(id, EventEndpoints(m))
 }
 
-func (f *Face) parseRecorded(id string, list []string) []proto.Endpoint {
+func (f *Service) parseRecorded(id string, list []string) []proto.Endpoint {
 	endpoints, err := parseEndpoints(list)
 	if err != nil {
 		f.log.Debug("cannot parse another node's endpoints", "node", id, "error", err)
@@ -193,28 +193,28 @@ func (a *addresses) allOurs(endpoints []proto.Endpoint) bool {
 }
 
 // callProxy returns a proxy with the cluster's endpoints for an object of the TopicManager adapter.
-func (f *Face) callProxy(v *fsm.View, name string) proto.Proxy {
+func (f *Service) callProxy(v *fsm.View, name string) proto.Proxy {
 	return f.config.Manager.proxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, f.addressesIn(v).stream)
 }
 
 // eventProxy returns a proxy with the cluster's endpoints for an object that receives events.
-func (f *Face) eventProxy(v *fsm.View, name string) proto.Proxy {
+func (f *Service) eventProxy(v *fsm.View, name string) proto.Proxy {
 	return f.config.Publish.proxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, f.addressesIn(v).all)
 }
 
-func (f *Face) topicProxy(v *fsm.View, name string) proto.Proxy {
+func (f *Service) topicProxy(v *fsm.View, name string) proto.Proxy {
 	return f.callProxy(v, topicPrefix+name)
 }
 
-func (f *Face) publisherProxy(v *fsm.View, name string) proto.Proxy {
+func (f *Service) publisherProxy(v *fsm.View, name string) proto.Proxy {
 	return f.eventProxy(v, name+publishSuffix)
 }
 
-func (f *Face) linkProxy(v *fsm.View, name string) proto.Proxy {
+func (f *Service) linkProxy(v *fsm.View, name string) proto.Proxy {
 	return f.eventProxy(v, name+linkSuffix)
 }
 
-func (f *Face) privateProxy(v *fsm.View, name string, subscriber topics.Identity) proto.Proxy {
+func (f *Service) privateProxy(v *fsm.View, name string, subscriber topics.Identity) proto.Proxy {
 	return f.eventProxy(v, topicPrefix+name+privateInfix+proto.Identity(subscriber).String())
 }
 

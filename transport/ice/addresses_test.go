@@ -27,7 +27,7 @@ func TestProxiesListThisNodeThenOtherVoters(t *testing.T) {
 			g.must(t, fsm.SetMember{Member: fsm.Member{ID: id, Addresses: map[string][]string{"ice": {fmt.Sprintf("tcp -h h%d -p 1", i), fmt.Sprintf("udp -h h%d -p 1", i)}}}})
 		}
 		g.servers(ids...)
-		f := startFace(t, g, func(c *Config) { c.Node, c.Endpoints = "n5", []string{"tcp -h h5 -p 1", "udp -h h5 -p 1"} })
+		f := startService(t, g, func(c *Config) { c.Node, c.Endpoints = "n5", []string{"tcp -h h5 -p 1", "udp -h h5 -p 1"} })
 		c := f.dial(t)
 		hosts := func(p proto.Proxy) (out []string) {
 			for _, e := range p.Endpoints {
@@ -64,7 +64,7 @@ func TestLocatorResolvesAdaptersAndObjects(t *testing.T) {
 		g.must(t, fsm.SetMember{Member: fsm.Member{ID: "n2", Addresses: map[string][]string{"ice": {"tcp -h two -p 2"}}}})
 		g.must(t, fsm.SetMember{Member: fsm.Member{ID: "n3", Addresses: map[string][]string{"ice": {"tcp -h three -p 3"}}}})
 		g.servers("n1", "n2", "n3")
-		f := startFace(t, g, func(c *Config) { c.Live = func(id string) bool { return id != "n2" } })
+		f := startService(t, g, func(c *Config) { c.Live = func(id string) bool { return id != "n2" } })
 		c := f.dial(t)
 		d := c.result(locatorID, "findAdapterById", proto.ModeNonmutating, str("floe"))
 		p := d.Proxy()
@@ -96,7 +96,7 @@ func TestLocatorResolvesAdaptersAndObjects(t *testing.T) {
 }
 
 func TestBadEndpointIsRefused(t *testing.T) {
-	if _, err := New(Config{Group: newGroup(t, "IceStorm"), Endpoints: []string{"tcp -q"}}); err == nil {
+	if _, err := New(Config{Cluster: newGroup(t, "IceStorm"), Endpoints: []string{"tcp -q"}}); err == nil {
 		t.Error("New accepted an invalid endpoint")
 	}
 }

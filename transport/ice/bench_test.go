@@ -26,7 +26,7 @@ func (t countingTopic) Publish(*delivery.Event, *delivery.Burst)                
 func (t countingTopic) Deliver(*delivery.Event, *delivery.Burst)                       { t.events.Add(1) }
 func (countingTopic) PublishTo(topics.Identity, *delivery.Event, *delivery.Burst) bool { return true }
 
-// BenchmarkPublish sends oneway events over loopback to a hub that only counts them. It measures the Face's cost per
+// BenchmarkPublish sends oneway events over loopback to a hub that only counts them. It measures the Service's cost per
 // event, including creating the event.
 func BenchmarkPublish(b *testing.B) {
 	for _, size := range []int{16, 256, 4096} {
@@ -36,7 +36,7 @@ func BenchmarkPublish(b *testing.B) {
 
 func benchmarkPublish(b *testing.B, size int, ops ...fsm.Op) {
 	hub := &countingHub{}
-	f := startFace(b, newGroup(b, "IceStorm", append(makeTopics("a"), ops...)...), func(c *Config) { c.Hub = hub })
+	f := startService(b, newGroup(b, "IceStorm", append(makeTopics("a"), ops...)...), func(c *Config) { c.Hub = hub })
 	c := f.dial(b)
 	r := proto.Request{Identity: obj("IceStorm", "a.publish"), Operation: []byte("tick"), Context: proto.NewContext(map[string]string{"cost": "1"}),
 		Encaps: encapsulate(func(dst []byte) []byte { return append(dst, make([]byte, size)...) })}

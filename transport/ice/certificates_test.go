@@ -20,7 +20,7 @@ func TestCertificateIsRecordedAndEndsItsConnection(t *testing.T) {
 		ca := testca.New(t, "demo")
 		source, _ := testca.Trust(t, ca)
 		source.SetCluster("demo")
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Certificates, c.Server.Verify = source, source.Recognize })
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Certificates, c.Server.Verify = source, source.Recognize })
 		first, second := ca.Client("c", fsm.RoleRead, time.Second), ca.Client("c", fsm.RoleCluster, time.Hour)
 		l := memnet.Listen(t)
 		go f.Serve(l, server.Transport{Name: "ssl", TLS: &tls.Config{Certificates: []tls.Certificate{second}, ClientAuth: tls.RequestClientCert}})

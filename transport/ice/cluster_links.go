@@ -18,11 +18,11 @@ type nodeAddr interface {
 
 // ServeClusterLinks receives the events of other floe clusters until Shutdown. l must have verified each sender's node
 // certificate: a connection's RemoteAddr has the methods ClusterName and NodeID. It closes l.
-func (f *Face) ServeClusterLinks(l net.Listener) error {
+func (f *Service) ServeClusterLinks(l net.Listener) error {
 	return f.servers[RoleAll].ServeVerified(l, "link", func(c net.Conn) (string, server.Objects) {
 		from, verified := c.RemoteAddr().(nodeAddr)
 		if !verified {
-			return "", clusterLinks{face: f}
+			return "", clusterLinks{service: f}
 		}
 		return from.NodeID(), clusterLinks{f, from.ClusterName()}
 	})
@@ -31,7 +31,7 @@ func (f *Face) ServeClusterLinks(l net.Listener) error {
 // clusterLinks are the only objects that another cluster reaches over the peer port: one link object per topic. Its
 // identity is this cluster's id and the topic's id, so an event never reaches another topic of the same name.
 type clusterLinks struct {
-	face *Face
+	service *Service
 	// sender is the cluster name in the sender's verified certificate. If it is empty, no object exists.
 	sender string
 }
@@ -41,12 +41,12 @@ func (o clusterLinks) Locate(id proto.Identity) server.Servant {
 	if o.sender == "" {
 		return nil
 	}
-	return o.face.locateLinkByID(id)
+	return o.service.locateLinkByID(id)
 }
 
 // locateLinkByID finds the link object whose identity is this cluster's id and a topic's id.
-func (f *Face) locateLinkByID(id proto.Identity) server.Servant {
-	v := f.group.View()
+func (f *Service) locateLinkByID(id proto.Identity) server.Servant {
+	v := f.cluster.View()
 	n, err := strconv.ParseUint(id.Name, 10, 64)
 	if err != nil || id.Category != v.ClusterID {
 		return nil
@@ -59,11 +59,11 @@ func (f *Face) locateLinkByID(id proto.Identity) server.Servant {
 	if t == nil || t.ID() != topics.ID(n) {
 		return nil
 	}
-	return linkServant{linkType.Bind(&linkObject{face: f, topic: t}), name}
+	return linkServant{linkType.Bind(&linkObject{service: f, topic: t}), name}
 }
 
 // Refresh implements [server.Objects].
 func (o clusterLinks) Refresh(ctx context.Context, _ proto.Identity) bool {
-	o.face.fresh(ctx)
+	o.service.fresh(ctx)
 	return true
 }

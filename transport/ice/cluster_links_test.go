@@ -29,7 +29,7 @@ func (verifiedAddr) ClusterName() string { return "east" }
 func (verifiedAddr) NodeID() string      { return "e1" }
 
 // dialAsCluster connects to f as the node e1 of the cluster east.
-func (f *testFace) dialAsCluster(t *testing.T) *peer {
+func (f *testService) dialAsCluster(t *testing.T) *peer {
 	l := memnet.Listen(t)
 	var serving sync.WaitGroup
 	serving.Go(func() {
@@ -38,10 +38,10 @@ func (f *testFace) dialAsCluster(t *testing.T) *peer {
 		}
 	})
 	t.Cleanup(func() {
-		shutDown(t, f.Face)
+		shutDown(t, f.Service)
 		serving.Wait()
 	})
-	return (&testFace{addr: l.Addr().String()}).dial(t)
+	return (&testService{addr: l.Addr().String()}).dial(t)
 }
 
 // forwardTo sends one event, and returns the status of the reply.
@@ -55,14 +55,14 @@ func (c *peer) forwardTo(id proto.Identity) proto.Status {
 	return proto.Status(b[proto.HeaderSize+4])
 }
 
-func (f *testFace) clusterLink(topic string) proto.Identity {
+func (f *testService) clusterLink(topic string) proto.Identity {
 	v := f.group.View()
 	return obj(v.ClusterID, fmt.Sprint(uint64(v.Graph.Topic(topic).ID)))
 }
 
 func TestAnotherClusterReachesOnlyLinkObjects(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c, link := f.dialAsCluster(t), f.clusterLink("a")
 		if got := c.forwardTo(link); got != proto.StatusOK {
 			t.Errorf("forward: %v", got)
@@ -94,7 +94,7 @@ func TestAccessRulesApplyToAnotherCluster(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Access = access })
+			f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Access = access })
 			if got := f.dialAsCluster(t).forwardTo(f.clusterLink("a")); got != want {
 				t.Errorf("%s: got %v, want %v", rules, got, want)
 			}
@@ -104,7 +104,7 @@ func TestAccessRulesApplyToAnotherCluster(t *testing.T) {
 
 func TestLinkObjectWithAnIDEndsWithItsTopicOnTheIcePort(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c, link := f.dial(t), f.clusterLink("a")
 		for _, want := range []proto.Status{proto.StatusOK, proto.StatusObjectNotExist} {
 			if got := c.forwardTo(link); got != want {

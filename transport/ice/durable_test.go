@@ -40,8 +40,8 @@ func TestRepliesAcknowledgeOnlyStoredEventsOfDurableTopics(t *testing.T) {
 				fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
 			budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 1 << 20})
 			defer budget.Close()
-			hub := delivery.New(delivery.Config{Group: g, Opener: stalledSenders{}, Budget: budget})
-			c := startFace(t, g, func(c *Config) { c.Hub, c.Dedupe = FromHub(hub), client.NewDedupe(0) }).dial(t)
+			hub := delivery.New(delivery.Config{Cluster: g, Opener: stalledSenders{}, Budget: budget})
+			c := startService(t, g, func(c *Config) { c.Hub, c.Dedupe = FromHub(hub), client.NewDedupe(0) }).dial(t)
 			expect := func(seq, problem string, offered uint64) {
 				t.Helper()
 				c.send(append(message(seq), request(2, obj("IceStorm", "b.publish"), "op", 0, nil)...))
@@ -82,8 +82,8 @@ func TestPublisherIsSentAwayOnlyFromABadDiskAndToANodeWithRoom(t *testing.T) {
 				fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
 			budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: c.spoolBytes})
 			defer budget.Close()
-			publisher := startFace(t, g, func(config *Config) {
-				config.Hub = FromHub(delivery.New(delivery.Config{Group: g, Opener: stalledSenders{}, Budget: budget}))
+			publisher := startService(t, g, func(config *Config) {
+				config.Hub = FromHub(delivery.New(delivery.Config{Cluster: g, Opener: stalledSenders{}, Budget: budget}))
 				config.RoomElsewhere = func(context.Context) bool { return c.room }
 			}).dial(t)
 			publish := func(want proto.MessageType) {

@@ -56,7 +56,7 @@ func objectNotExist(r *server.Request) error {
 		Facet: r.Facet, Operation: string(r.Operation)}
 }
 
-// wireError converts an error from Group.Propose to the exception for the client of r. Errors for a lost quorum or an
+// wireError converts an error from Cluster.Propose to the exception for the client of r. Errors for a lost quorum or an
 // unknown outcome keep their text.
 func wireError(r *server.Request, err error) error {
 	var refusal *fsm.Refusal

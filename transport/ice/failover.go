@@ -16,28 +16,28 @@ import (
 // change proposes op for the client of r, if its grant permits that. An impaired node makes the client fail over
 // instead of forwarding the change, because this node's replica would lack the change when it routes the client's
 // next events.
-func (f *Face) change(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
+func (f *Service) change(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
 	return f.changeAs(ctx, r, func(*auth.Decision) fsm.Op { return op })
 }
 
 // changeAs is change for an op that depends on the client's credentials, which may be decided on more than once.
-func (f *Face) changeAs(ctx context.Context, r *server.Request, opFor func(*auth.Decision) fsm.Op) (fsm.Result, error) {
+func (f *Service) changeAs(ctx context.Context, r *server.Request, opFor func(*auth.Decision) fsm.Op) (fsm.Result, error) {
 	var op fsm.Op
 	var result fsm.Result
 	var client *auth.Decision
 	_, err := auth.Change{
-		Group: f.group, CatchUp: f.catchUp(r), Decision: func() *auth.Decision { return client },
+		Cluster: f.cluster, CatchUp: f.catchUp(r), Decision: func() *auth.Decision { return client },
 		Permit: func(v *fsm.View) error {
 			client = r.Access().Current()
 			op = opFor(client)
 			return permits(v, client, op)
 		},
 		Submit: func(ctx context.Context) (err error) {
-			reason := f.group.Impaired()
+			reason := f.cluster.Impaired()
 			if retries := r.FailOver(reason); retries {
 				return reason
 			}
-			result, err = f.group.Propose(ctx, op, "ice "+caller(r))
+			result, err = f.cluster.Propose(ctx, op, "ice "+caller(r))
 			return err
 		},
 	}.Make(ctx)
@@ -45,14 +45,14 @@ func (f *Face) changeAs(ctx context.Context, r *server.Request, opFor func(*auth
 		return fsm.Result{}, f.denied(r, err)
 	}
 	if neverApplied(err) {
-		r.FailOver(f.group.AwaitImpaired(ctx))
+		r.FailOver(f.cluster.AwaitImpaired(ctx))
 	}
 	return result, err
 }
 
 // catchUp returns the function that precedes a denial of r, which must not run inline. If the node cannot catch up, the
 // client tries another one.
-func (f *Face) catchUp(r *server.Request) func(context.Context) error {
+func (f *Service) catchUp(r *server.Request) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if f.config.Standing == nil || r.Oneway() {
 			return nil
@@ -65,7 +65,7 @@ func (f *Face) catchUp(r *server.Request) func(context.Context) error {
 
 // redirectPublisher makes a twoway publisher or an Ice link fail over if this node's disk has refused its request, and
 // another node has room.
-func (f *Face) redirectPublisher(ctx context.Context, r *server.Request, refusal error) {
+func (f *Service) redirectPublisher(ctx context.Context, r *server.Request, refusal error) {
 	if r.Oneway() || !diskfault.Is(refusal) || f.config.RoomElsewhere == nil {
 		return
 	}
@@ -80,9 +80,9 @@ func neverApplied(err error) bool {
 }
 
 // Outdated implements [server.Replicated].
-func (f *Face) Outdated(id proto.Identity) error {
-	if id.Category != f.group.View().Graph.Instance() || !isTopicObject(id.Name) {
+func (f *Service) Outdated(id proto.Identity) error {
+	if id.Category != f.cluster.View().Graph.Instance() || !isTopicObject(id.Name) {
 		return nil
 	}
-	return f.group.Impaired()
+	return f.cluster.Impaired()
 }

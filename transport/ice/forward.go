@@ -16,8 +16,8 @@ import (
 
 // linkObject receives the events that other servers forward to a topic over their links.
 type linkObject struct {
-	face  *Face
-	topic Topic
+	service *Service
+	topic   Topic
 }
 
 // linkType implements TopicLink. forward runs inline, so that the batches of one connection are delivered in order.
@@ -31,12 +31,12 @@ var linkType = &server.Interface[*linkObject]{
 
 // forward delivers the events to the topic's own subscribers. If any event is malformed, none is delivered.
 func (l *linkObject) forward(ctx context.Context, c *server.Call) error {
-	if id, named := c.Context.Lookup(linkkey.Cluster); named && !l.face.memberOf(string(id)) {
+	if id, named := c.Context.Lookup(linkkey.Cluster); named && !l.service.memberOf(string(id)) {
 		return objectNotExist(c.Request)
 	}
 
 	origin, fromFloe := c.Context.Lookup(linkkey.Origin)
-	pipelines := fromFloe && l.face.config.InOrder != nil
+	pipelines := fromFloe && l.service.config.InOrder != nil
 	if err := l.admit(ctx, c.Request, fromFloe); err != nil { // first, so that a refused message is never taken for a duplicate
 		if pipelines {
 			return notNow(err.Error())
@@ -47,13 +47,13 @@ func (l *linkObject) forward(ctx context.Context, c *server.Call) error {
 	if fromFloe {
 		// A duplicate on a new connection must not be acknowledged while the first copy is still being delivered, or the
 		// next batch would overtake it.
-		turn := &l.face.forwarding[crc32.ChecksumIEEE(origin)%uint32(len(l.face.forwarding))]
+		turn := &l.service.forwarding[crc32.ChecksumIEEE(origin)%uint32(len(l.service.forwarding))]
 		turn.Lock()
 		defer turn.Unlock()
 	}
 	numbers := l.numbers(c.Context)
 	if pipelines {
-		if !l.face.config.InOrder(numbers) {
+		if !l.service.config.InOrder(numbers) {
 			return notNow(linkkey.Gap)
 		}
 		c.Out = linkkey.AppendOffer(c.Out, c.SizeLimit())
@@ -71,15 +71,15 @@ func (l *linkObject) admit(ctx context.Context, r *server.Request, fromFloe bool
 		t.AdmitBatch(len(r.Encaps), burst(r))
 	}
 	if fromFloe {
-		return l.face.withDrainAdvice(checkAccepted(r))
+		return l.service.withDrainAdvice(checkAccepted(r))
 	}
 
 	provisional, err := burst(r).Accepted(!r.Oneway())
 	switch {
 	case err != nil:
-		l.face.redirectPublisher(ctx, r, err)
+		l.service.redirectPublisher(ctx, r, err)
 	case provisional:
-		r.ProvisionalOrFailOver(l.face.config.RoomElsewhere)
+		r.ProvisionalOrFailOver(l.service.config.RoomElsewhere)
 	default: // this link works without the disk
 		r.AdmitRetry()
 	}
@@ -88,7 +88,7 @@ func (l *linkObject) admit(ctx context.Context, r *server.Request, fromFloe bool
 
 // withDrainAdvice adds the remedy to a refusal that this node's disk has caused. The sender's status shows the text,
 // and truncates a long one, so the remedy comes first.
-func (f *Face) withDrainAdvice(refusal error) error {
+func (f *Service) withDrainAdvice(refusal error) error {
 	if !diskfault.Is(refusal) {
 		return refusal
 	}
@@ -183,12 +183,12 @@ func (l *linkObject) deliver(e *proto.Event, b *delivery.Burst) error {
 
 // isNew reports false for a duplicate, which another floe cluster sends if it missed the reply to a forward request.
 func (l *linkObject) isNew(numbers proto.Context) bool {
-	d := l.face.config.Dedupe
+	d := l.service.config.Dedupe
 	return d == nil || !d.Repeated(numbers)
 }
 
 // memberOf reports whether this node is a member of the cluster with that id. A node of another cluster may have taken
 // over a member's address, and have a topic of the same name.
-func (f *Face) memberOf(clusterID string) bool {
-	return f.group.View().ClusterID == clusterID && (f.config.Removed == nil || !f.config.Removed())
+func (f *Service) memberOf(clusterID string) bool {
+	return f.cluster.View().ClusterID == clusterID && (f.config.Removed == nil || !f.config.Removed())
 }

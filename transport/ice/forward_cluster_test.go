@@ -17,7 +17,7 @@ func forwardWith(key, value string) []byte {
 func TestForwardIsRefusedUnlessNodeIsMemberOfNamedCluster(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var removed atomic.Bool
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Removed = removed.Load })
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Removed = removed.Load })
 		c, own := f.dial(t), f.group.View().ClusterID
 		for _, tt := range []struct {
 			cluster string
@@ -53,7 +53,7 @@ func (d *overlapDetector) Repeated(proto.Context) bool {
 func TestForwardsOfOneOriginDoNotOverlapAcrossConnections(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		d := new(overlapDetector)
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Dedupe = d })
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Dedupe = d })
 		a, b := f.dial(t), f.dial(t)
 		for range 10 {
 			a.send(forwardWith("floe.origin", "o"))

@@ -21,7 +21,7 @@ import (
 
 // diskNode is a node with the topics "durable" and "ordinary".
 type diskNode struct {
-	*testFace
+	*testService
 	spool string
 }
 
@@ -39,8 +39,8 @@ func startDiskNode(t *testing.T, with diskSettings) diskNode {
 	budget := delivery.NewBudget(limits)
 	t.Cleanup(func() { budget.Close() })
 
-	face := startFace(t, g, func(c *Config) {
-		c.Hub = FromHub(delivery.New(delivery.Config{Group: g, Opener: stalledSenders{}, Budget: budget}))
+	face := startService(t, g, func(c *Config) {
+		c.Hub = FromHub(delivery.New(delivery.Config{Cluster: g, Opener: stalledSenders{}, Budget: budget}))
 		c.RoomElsewhere = func(context.Context) bool { return !with.othersAreFull }
 	})
 	return diskNode{face, limits.SpoolDir}

@@ -19,8 +19,8 @@ func TestForwardOfAnIceStormGetsNoOfferAndAnOrdinaryRefusal(t *testing.T) {
 			fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
 		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 20})
 		defer budget.Close()
-		hub, dedupe := delivery.New(delivery.Config{Group: g, Opener: stalledSenders{}, Budget: budget}), client.NewDedupe(0)
-		c := startFace(t, g, func(c *Config) { c.Hub, c.Dedupe, c.InOrder = FromHub(hub), dedupe, dedupe.InOrder }).dial(t)
+		hub, dedupe := delivery.New(delivery.Config{Cluster: g, Opener: stalledSenders{}, Budget: budget}), client.NewDedupe(0)
+		c := startService(t, g, func(c *Config) { c.Hub, c.Dedupe, c.InOrder = FromHub(hub), dedupe, dedupe.InOrder }).dial(t)
 		target := proto.AppendTarget(nil, obj("IceStorm", "a.link"), "")
 		message := proto.AppendForward(nil, 1, target, nil, []proto.Event{{Operation: make([]byte, 100<<10)}})
 		for accepted := range 20 {

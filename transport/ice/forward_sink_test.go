@@ -66,13 +66,13 @@ func TestForwardedEventsAreBundledOnlyIfNothingButTheSinkWantsThem(t *testing.T)
 			}
 			budget := delivery.NewBudget(delivery.BudgetConfig{})
 			defer budget.Close()
-			hub := delivery.New(delivery.Config{Group: g, Opener: stalledSenders{}, Budget: budget})
+			hub := delivery.New(delivery.Config{Cluster: g, Opener: stalledSenders{}, Budget: budget})
 			sink := &recordingSink{tapped: tt.tapped}
 			hub.Tap(sink)
 			if tt.traced {
 				defer hub.Topic("a").Trace(2 * n).End()
 			}
-			c := startFace(t, g, func(c *Config) { c.Hub = FromHub(hub) }).dial(t)
+			c := startService(t, g, func(c *Config) { c.Hub = FromHub(hub) }).dial(t)
 
 			c.send(proto.AppendForward(nil, 1, proto.AppendTarget(nil, obj("IceStorm", "a.link"), ""), nil, events))
 			if _, err := c.message(); err != nil {

@@ -17,7 +17,7 @@ import (
 
 func TestDuplicateForwardIsDeliveredOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Dedupe = client.NewDedupe(0) })
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Dedupe = client.NewDedupe(0) })
 		c := f.dial(t)
 		target := proto.AppendTarget(nil, obj("IceStorm", "a.link"), "")
 		events := []proto.Event{{Operation: []byte("one")}, {Operation: []byte("two")}}
@@ -35,7 +35,7 @@ func TestDuplicateForwardIsDeliveredOnce(t *testing.T) {
 
 func TestForwardToDestroyedTopicGetsObjectNotExist(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c := f.dial(t)
 		for _, want := range []proto.Status{proto.StatusOK, proto.StatusObjectNotExist} {
 			c.send(proto.AppendForward(nil, 1, proto.AppendTarget(nil, obj("IceStorm", "a.link"), ""), nil, []proto.Event{{Operation: []byte("x")}}))
@@ -52,7 +52,7 @@ func TestForwardToDestroyedTopicGetsObjectNotExist(t *testing.T) {
 // A forward request that announces 2^30 events is rejected without allocating memory for them.
 func TestForwardWithHugeCountIsRejected(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c := f.dial(t)
 		r := c.call(obj("IceStorm", "a.link"), "forward", 0, func(dst []byte) []byte { return append(dst, 255, 0, 0, 0, 0x40) })
 		if r.Status != proto.StatusUnknownLocalException {
@@ -85,8 +85,8 @@ func TestPipelinedForwardsAreStoredInOrderAndAgainAfterAFailedSync(t *testing.T)
 			fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
 		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 1 << 20})
 		defer budget.Close()
-		hub, dedupe := delivery.New(delivery.Config{Group: g, Opener: stalledSenders{}, Budget: budget}), client.NewDedupe(0)
-		c := startFace(t, g, func(c *Config) {
+		hub, dedupe := delivery.New(delivery.Config{Cluster: g, Opener: stalledSenders{}, Budget: budget}), client.NewDedupe(0)
+		c := startService(t, g, func(c *Config) {
 			c.Hub, c.Dedupe, c.InOrder, c.Server.MessageSizeMax = FromHub(hub), dedupe, dedupe.InOrder, 5000
 		}).dial(t)
 		expect := func(seq, after string, status proto.Status, offer int, queued uint64) {

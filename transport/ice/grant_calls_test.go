@@ -25,7 +25,7 @@ func grantedGroup(t *testing.T) *fakeGroup {
 func TestGrantIsCheckedAtEveryObject(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var reported atomic.Int32
-		f := startFace(t, grantedGroup(t), func(c *Config) {
+		f := startService(t, grantedGroup(t), func(c *Config) {
 			c.Access, _ = ParseAccess("change=any") // a rule that admits the client must not replace its grant
 			c.Denied = func(string, error) { reported.Add(1) }
 		})
@@ -95,7 +95,7 @@ func TestGrantIsCheckedAtEveryObject(t *testing.T) {
 }
 
 func TestGrantLimitsDatagrams(t *testing.T) {
-	f := startFace(t, grantedGroup(t), nil)
+	f := startService(t, grantedGroup(t), nil)
 	conn, err := net.Dial("udp", f.udp)
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +111,7 @@ func TestGrantLimitsDatagrams(t *testing.T) {
 
 func TestUnknownOperationIsNoDenialWithoutAGrant(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := startFace(t, newGroup(t, "IceStorm"), nil).dial(t)
+		c := startService(t, newGroup(t, "IceStorm"), nil).dial(t)
 		if r := c.call(obj("IceStorm", "TopicManager"), "unknown", 0, nil); r.Status != proto.StatusOperationNotExist {
 			t.Error(r.Err())
 		}

@@ -16,7 +16,7 @@ import (
 )
 
 // grantRules has the permission that each operation of a topic, or of its link object, needs on that topic. An
-// operation without an entry is denied to every client with a grant. Changes are checked in full by [Face.change].
+// operation without an entry is denied to every client with a grant. Changes are checked in full by [Service.change].
 var grantRules = map[string]access.Action{
 	"ice_ping": access.See, "ice_isA": access.See, "ice_id": access.See, "ice_ids": access.See,
 	"getName": access.See, "getPublisher": access.See, "getNonReplicatedPublisher": access.See,
@@ -74,18 +74,18 @@ func ownedBy(v *fsm.View, d *auth.Decision, s topics.Subscription) topics.Subscr
 }
 
 // renew moves an existing subscription to the certificate with which its owner subscribes again.
-func (f *Face) renew(ctx context.Context, r *server.Request, op fsm.Subscribe) error {
+func (f *Service) renew(ctx context.Context, r *server.Request, op fsm.Subscribe) error {
 	again := op.Subscription
-	s := f.group.View().Graph.FindSubscription(op.Topic, again.Identity)
+	s := f.cluster.View().Graph.FindSubscription(op.Topic, again.Identity)
 	if s == nil || len(again.Credentials) == 0 || reflect.DeepEqual(s.Credentials, again.Credentials) {
 		return nil
 	}
-	_, err := f.group.Propose(ctx, fsm.Resubscribe(op), "ice "+caller(r))
+	_, err := f.cluster.Propose(ctx, fsm.Resubscribe(op), "ice "+caller(r))
 	return err
 }
 
 // authorize implements server.Config.Allow: both the node's rules and the cluster's grants must permit r.
-func (f *Face) authorize(r *server.Request, s server.Servant) error {
+func (f *Service) authorize(r *server.Request, s server.Servant) error {
 	if f.config.Access.rules != nil {
 		if err := f.allow(r, s); err != nil {
 			return err
@@ -105,7 +105,7 @@ func (f *Face) authorize(r *server.Request, s server.Servant) error {
 }
 
 // confirm returns the exception for a denial of decide that still holds after the node has caught up.
-func (f *Face) confirm(r *server.Request, decide func() error) error {
+func (f *Service) confirm(r *server.Request, decide func() error) error {
 	return f.denied(r, auth.Confirm(context.Background(), f.catchUp(r), decide)) // catching up has its own time limit
 }
 
@@ -146,12 +146,12 @@ func topicOf(s server.Servant) (name string, ok bool) {
 }
 
 // check returns the exception for r's client unless it may perform the action on the topic.
-func (f *Face) check(r *server.Request, a access.Action, topic string) error {
+func (f *Service) check(r *server.Request, a access.Action, topic string) error {
 	return f.confirm(r, func() error { return permissions(r).Check(a, topic) })
 }
 
 // denied reports a denial and converts it to an exception. It returns nil for nil.
-func (f *Face) denied(r *server.Request, denial error) error {
+func (f *Service) denied(r *server.Request, denial error) error {
 	if denial == nil {
 		return nil
 	}

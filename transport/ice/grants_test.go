@@ -31,7 +31,7 @@ func TestEveryOperationHasAGrantRule(t *testing.T) {
 
 func TestGrantLimitsAnotherCluster(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), nil)
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), nil)
 		c := f.dialAsCluster(t)
 		forward := func() [2]proto.Status {
 			return [2]proto.Status{c.forwardTo(f.clusterLink("a")), c.forwardTo(f.clusterLink("b"))}

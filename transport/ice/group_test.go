@@ -11,7 +11,7 @@ import (
 
 func TestDestroyIsRefusedWhileTheTopicHasAQueueGroup(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("orders")...), nil)
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("orders")...), nil)
 		f.group.must(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "orders", Durable: true, Keep: fsm.DefaultKeep}},
 			fsm.AddGroup{Topic: "orders", Name: "billing"}, subscription("orders", "c/d", "s"))
 		c, orders := f.dial(t), obj("IceStorm", "topic.orders")

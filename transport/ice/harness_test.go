@@ -26,22 +26,22 @@ import (
 // testTimeout is how long a test waits for an expected event.
 const testTimeout = time.Minute
 
-// testFace is a Face with a fake cluster and hub, on the test's network.
-type testFace struct {
-	*Face
+// testService is a Service with a fake cluster and hub, on the test's network.
+type testService struct {
+	*Service
 	group *fakeGroup
 	hub   *fakeHub
 	addr  string
 	udp   string
 }
 
-// startFace serves a Face until the test ends. Its endpoints default to its listeners' addresses.
-func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
+// startService serves a Service until the test ends. Its endpoints default to its listeners' addresses.
+func startService(t testing.TB, g *fakeGroup, change func(*Config)) *testService {
 	t.Helper()
 	hub := &fakeHub{group: g, added: make(chan struct{}, 1)}
 	l := memnet.Listen(t)
-	config := Config{Node: "n1", Group: g, Hub: hub, Caller: dialer{memnet.For(t)}}
-	// In virtual time, the Face advertises a UDP endpoint but has no socket for it.
+	config := Config{Node: "n1", Cluster: g, Hub: hub, Caller: dialer{memnet.For(t)}}
+	// In virtual time, the Service advertises a UDP endpoint but has no socket for it.
 	var packets net.PacketConn
 	udp := l.Addr().String()
 	if !memnet.Active(t) {
@@ -77,10 +77,10 @@ func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 			}
 		}
 	})
-	return &testFace{Face: f, group: g, hub: hub, addr: l.Addr().String(), udp: udp}
+	return &testService{Service: f, group: g, hub: hub, addr: l.Addr().String(), udp: udp}
 }
 
-func shutDown(t testing.TB, f *Face) {
+func shutDown(t testing.TB, f *Service) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
@@ -96,7 +96,7 @@ type peer struct {
 	last int32
 }
 
-func (f *testFace) dial(t testing.TB) *peer {
+func (f *testService) dial(t testing.TB) *peer {
 	t.Helper()
 	conn := memnet.Dial(t, f.addr)
 	c := &peer{t: t, conn: conn}

@@ -11,12 +11,12 @@ import (
 )
 
 // managerProxy returns the topic manager's proxy string for icestormadmin.
-func (f *testFace) managerProxy() string {
+func (f *testService) managerProxy() string {
 	return "IceStorm/TopicManager:" + f.own[0].String()
 }
 
 func TestAdminBuildsTopicGraphFromIceManual(t *testing.T) {
-	f := startFace(t, newGroup(t, "IceStorm"), nil)
+	f := startService(t, newGroup(t, "IceStorm"), nil)
 	s := peers.Service{Manager: f.managerProxy()}
 	peers.MakeManualGraph(t, s)
 	g := f.group.View().Graph
@@ -30,7 +30,7 @@ func TestAdminBuildsTopicGraphFromIceManual(t *testing.T) {
 }
 
 func TestAdminCommandsPrintExpectedOutput(t *testing.T) {
-	f := startFace(t, newGroup(t, "IceStorm", makeTopics("A", "B")...), nil)
+	f := startService(t, newGroup(t, "IceStorm", makeTopics("A", "B")...), nil)
 	for _, c := range []struct {
 		command, stdout, stderr string
 		exit                    int
@@ -57,7 +57,7 @@ func TestAdminCommandsPrintExpectedOutput(t *testing.T) {
 
 // icestormadmin accepts semicolons and C-style comments, but treats # as an unknown command.
 func TestAdminScriptWithComments(t *testing.T) {
-	f := startFace(t, newGroup(t, "IceStorm"), nil)
+	f := startService(t, newGroup(t, "IceStorm"), nil)
 	script := "create H;create I; // one // still one\n;\n/* not\nthis */ create J\n# nor this\ncreate K"
 	_, stderr, _ := peers.AdminScript(t, f.managerProxy(), script)
 	if stdout, _, _ := peers.Admin(t, f.managerProxy(), "topics"); stdout != "H\nI\nJ\nK\n" {
@@ -69,7 +69,7 @@ func TestAdminScriptWithComments(t *testing.T) {
 }
 
 func TestAdminReportsLostQuorum(t *testing.T) {
-	f := startFace(t, newGroup(t, "IceStorm", makeTopics("A")...), nil)
+	f := startService(t, newGroup(t, "IceStorm", makeTopics("A")...), nil)
 	f.group.Fail(errNoQuorum)
 	_, stderr, exit := peers.Admin(t, f.managerProxy(), "create B")
 	if !strings.Contains(stderr, "no quorum: 1 of 3 voters reachable") || exit != 1 {
@@ -82,17 +82,17 @@ func TestAdminReportsLostQuorum(t *testing.T) {
 
 // One node is reported as not replicated. Three nodes are reported as replicas with one coordinator.
 func TestAdminReplicaShowsRaftState(t *testing.T) {
-	f := startFace(t, newGroup(t, "IceStorm"), nil)
+	f := startService(t, newGroup(t, "IceStorm"), nil)
 	f.group.servers("n1")
 	if _, stderr, exit := peers.Admin(t, f.managerProxy(), "replica"); !strings.Contains(stderr, "not replicated") || exit != 1 {
 		t.Errorf("one node: %q, %d", stderr, exit)
 	}
 	g := newGroup(t, "IceStorm")
 	g.servers("n1", "n2", "n3")
-	var faces []*testFace
+	var faces []*testService
 	for i := range 3 {
 		id := fmt.Sprintf("n%d", i+1)
-		faces = append(faces, startFace(t, g, func(c *Config) {
+		faces = append(faces, startService(t, g, func(c *Config) {
 			c.Node = id
 			c.Leader = func() (string, uint64) { return "n2", 7 }
 		}))
@@ -123,7 +123,7 @@ func TestAdminListsTenThousandTopics(t *testing.T) {
 		g.must(t, fsm.CreateTopic{Name: name})
 		fmt.Fprintln(&want, name)
 	}
-	f := startFace(t, g, nil)
+	f := startService(t, g, nil)
 	if stdout, stderr, exit := peers.Admin(t, f.managerProxy(), "topics"); stdout != want.String() || exit != 0 {
 		t.Errorf("%d bytes, want %d; %q, %d", len(stdout), want.Len(), stderr, exit)
 	}

@@ -9,8 +9,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Group is the replicated state. *cluster.Node implements it.
-type Group interface {
+// Cluster is the replicated state. *cluster.Node implements it.
+type Cluster interface {
 	// View returns the local replica.
 	View() *fsm.View
 	// Changed returns a channel that is closed at the next change of the local replica.
@@ -26,7 +26,7 @@ type Group interface {
 	AwaitImpaired(ctx context.Context) error
 }
 
-// Hub routes events. It must know every topic in the Group's View.
+// Hub routes events. It must know every topic in the Cluster's View.
 type Hub interface {
 	// Topic returns the named topic, or nil.
 	Topic(name string) Topic

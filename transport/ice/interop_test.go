@@ -14,11 +14,11 @@ import (
 	"floe/transport/ice/server"
 )
 
-// startWithDelivery serves a Face with a real hub and client, which is a complete node except for Raft.
-func startWithDelivery(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
+// startWithDelivery serves a Service with a real hub and client, which is a complete node except for Raft.
+func startWithDelivery(t testing.TB, g *fakeGroup, change func(*Config)) *testService {
 	t.Helper()
 	calls := client.New(client.Config{ConnectTimeout: testTimeout, FlushInterval: 50 * time.Millisecond})
-	hub := delivery.New(delivery.Config{Group: g, Opener: calls})
+	hub := delivery.New(delivery.Config{Cluster: g, Opener: calls})
 	ctx, stop := context.WithCancel(context.Background())
 	ran := make(chan error, 1)
 	go func() { ran <- hub.Run(ctx) }()
@@ -31,7 +31,7 @@ func startWithDelivery(t testing.TB, g *fakeGroup, change func(*Config)) *testFa
 		defer cancel()
 		calls.Close(closing)
 	})
-	return startFace(t, g, func(c *Config) {
+	return startService(t, g, func(c *Config) {
 		c.Hub, c.Caller, c.Dedupe = FromHub(hub), calls, client.NewDedupe(0)
 		if change != nil {
 			change(c)
@@ -39,7 +39,7 @@ func startWithDelivery(t testing.TB, g *fakeGroup, change func(*Config)) *testFa
 	})
 }
 
-func (f *testFace) service() peers.Service { return peers.Service{Manager: f.managerProxy()} }
+func (f *testService) service() peers.Service { return peers.Service{Manager: f.managerProxy()} }
 
 func TestManualExampleWithRealPeers(t *testing.T) {
 	f := startWithDelivery(t, newGroup(t, "IceStorm"), nil)
@@ -66,7 +66,7 @@ func TestJavaScriptOverWebSocket(t *testing.T) {
 	peers.Publish(t, s, peers.JavaScript, "A", "--count", "3")
 	sub.WaitEvents(3)
 	sub.Stop()
-	shutDown(t, f.Face)
+	shutDown(t, f.Service)
 	if err := <-served; err != nil {
 		t.Error(err)
 	}
@@ -124,7 +124,7 @@ func TestAdapterStaysRegisteredAtRealIceGrid(t *testing.T) {
 	port := strings.Fields(registry.Locator[strings.Index(registry.Locator, "-p "):])[1]
 	registry = peers.IceGridRegistry(t, "--port", port, "--dir", dir)
 	waitRegistered(t, registry, "floe-n1", true)
-	shutDown(t, f.Face)
+	shutDown(t, f.Service)
 	waitRegistered(t, registry, "floe-n1", false)
 }
 
@@ -143,7 +143,7 @@ func waitRegistered(t *testing.T, r *peers.Registry, adapter string, want bool) 
 
 // An unmodified client needs only the address of floe's locator to find the cluster.
 func TestAdminFindsClusterThroughBuiltInLocator(t *testing.T) {
-	f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
+	f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 	stdout, stderr, exit := peers.Admin(t, "IceStorm/TopicManager @ floe", "--Ice.Default.Locator=floe/Locator:"+f.own[0].String(), "topics", "create b", "link a b")
 	if stdout != "a\n" || exit != 0 {
 		t.Errorf("%q, %q, %d", stdout, stderr, exit)

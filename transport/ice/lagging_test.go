@@ -26,7 +26,7 @@ func TestChangeIsDecidedAgainIfAGrantNarrowsBeforeItCommits(t *testing.T) {
 				once.Do(func() { g.must(t, mayManage(remaining)) })
 				return nil
 			})
-			r := startFace(t, g, nil).dial(t).call(manager, "create", 0, str("new"))
+			r := startService(t, g, nil).dial(t).call(manager, "create", 0, str("new"))
 			denied := strings.Contains(r.Text, `lacks manage on "new"`)
 			if exists := g.View().Graph.ID("new") != 0; exists != created || denied == created || (r.Err() == nil) != created {
 				t.Errorf("with manage on %s: %v; the topic exists: %v", remaining, r.Err(), exists)
@@ -51,7 +51,7 @@ func TestNewGrantWorksAtOnceOnALaggingNode(t *testing.T) {
 		memnet.Test(t, func(t *testing.T) {
 			g := newGroup(t, "IceStorm", before)
 			g.ahead = []fsm.Op{mayManage("new")}
-			c := startFace(t, g, func(c *Config) { c.Standing = catchingUp{group: g} }).dial(t)
+			c := startService(t, g, func(c *Config) { c.Standing = catchingUp{group: g} }).dial(t)
 			if r := c.call(manager, "create", 0, str("new")); r.Status != proto.StatusOK {
 				t.Errorf("after %v: %v", before, r.Err())
 			}

@@ -28,12 +28,12 @@ func (t *topic) link(ctx context.Context, c *server.Call) error {
 	if err := t.checkTarget(c.Request, &target); err != nil {
 		return err
 	}
-	reason := t.face.group.Impaired() // the target may be newer than the local replica
+	reason := t.service.cluster.Impaired() // the target may be newer than the local replica
 	if retries := c.Request.FailOver(reason); retries {
 		return reason
 	}
 	op := fsm.Link{From: t.Name, Cost: cost}
-	local, err := t.face.FindTopic(ctx, &target)
+	local, err := t.service.FindTopic(ctx, &target)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (t *topic) link(ctx context.Context, c *server.Call) error {
 	} else {
 		op.Remote = &topics.Remote{Identity: topics.Identity(target.Identity), Proxy: marshal(&target)}
 	}
-	_, err = t.face.change(ctx, c.Request, op)
+	_, err = t.service.change(ctx, c.Request, op)
 	if local && isMissing(err, op.To) && op.To != t.Name {
 		return missingTarget(&target, proto.StatusObjectNotExist)
 	}
@@ -52,10 +52,10 @@ func (t *topic) link(ctx context.Context, c *server.Call) error {
 // checkTarget applies the client's grant before the target is looked up or called.
 func (t *topic) checkTarget(r *server.Request, target *proto.Proxy) error {
 	op := fsm.Link{From: t.Name, Remote: &topics.Remote{Identity: topics.Identity(target.Identity)}}
-	if t.face.ours(t.view, target) {
+	if t.service.ours(t.view, target) {
 		op.To, op.Remote = topics.TopicName(op.Remote.Identity), nil
 	}
-	return t.face.denied(r, t.view.Permits(permissions(r), op))
+	return t.service.denied(r, t.view.Permits(permissions(r), op))
 }
 
 func isMissing(err error, name string) bool {
@@ -70,8 +70,8 @@ func missingTarget(target *proto.Proxy, status proto.Status) error {
 
 // FindTopic looks up the target of a new link, and reports whether it is a topic of this cluster. If there is no such
 // topic, it returns the exception for the client.
-func (f *Face) FindTopic(ctx context.Context, target *proto.Proxy) (local bool, err error) {
-	v := f.group.View()
+func (f *Service) FindTopic(ctx context.Context, target *proto.Proxy) (local bool, err error) {
+	v := f.cluster.View()
 	if f.ours(v, target) {
 		return true, f.checkLocal(ctx, target)
 	}
@@ -87,8 +87,8 @@ func (f *Face) FindTopic(ctx context.Context, target *proto.Proxy) (local bool, 
 
 // issued reports whether a proxy that a server has just returned comes from this cluster. One shared endpoint is no
 // proof, because two hosts can have the same private address.
-func (f *Face) issued(ctx context.Context, p *proto.Proxy) bool {
-	known := f.addressesIn(f.group.View())
+func (f *Service) issued(ctx context.Context, p *proto.Proxy) bool {
+	known := f.addressesIn(f.cluster.View())
 	if !known.ours(p.Endpoints) {
 		return f.ownAdapter(p.AdapterID)
 	}
@@ -100,7 +100,7 @@ func (f *Face) issued(ctx context.Context, p *proto.Proxy) bool {
 
 // ours reports whether p refers to an object of this cluster. It decides by the endpoints, by the adapter id or, if p
 // has neither, by whether the topic exists here.
-func (f *Face) ours(v *fsm.View, p *proto.Proxy) bool {
+func (f *Service) ours(v *fsm.View, p *proto.Proxy) bool {
 	if p.Identity.Category != v.Graph.Instance() {
 		return false
 	}
@@ -115,7 +115,7 @@ func (f *Face) ours(v *fsm.View, p *proto.Proxy) bool {
 }
 
 // checkLocal returns the error that getLinkProxy on a local object would return.
-func (f *Face) checkLocal(ctx context.Context, target *proto.Proxy) error {
+func (f *Service) checkLocal(ctx context.Context, target *proto.Proxy) error {
 	s := f.locateFresh(ctx, target.Identity)
 	name, named := strings.CutPrefix(target.Identity.Name, topicPrefix)
 	switch {
@@ -123,14 +123,14 @@ func (f *Face) checkLocal(ctx context.Context, target *proto.Proxy) error {
 		return missingTarget(target, proto.StatusObjectNotExist)
 	case target.Facet != "":
 		return missingTarget(target, proto.StatusFacetNotExist)
-	case !named || f.group.View().Graph.ID(name) == 0:
+	case !named || f.cluster.View().Graph.ID(name) == 0:
 		return missingTarget(target, proto.StatusOperationNotExist)
 	}
 	return nil
 }
 
 // fetchLinkProxy calls getLinkProxy on a topic of another server.
-func (f *Face) fetchLinkProxy(ctx context.Context, target *proto.Proxy) (proto.Proxy, error) {
+func (f *Service) fetchLinkProxy(ctx context.Context, target *proto.Proxy) (proto.Proxy, error) {
 	result, err := call(ctx, f.config.Caller, target, getLinkProxy, proto.ModeIdempotent, nil)
 	if err != nil {
 		return proto.Proxy{}, nestedError(err)
@@ -153,6 +153,6 @@ func (t *topic) unlink(ctx context.Context, c *server.Call) error {
 	if target.IsNull() {
 		return errors.New("unlink: the target is a null proxy")
 	}
-	_, err = t.face.propose(ctx, c.Request, fsm.Unlink{From: t.Name, Target: topics.Identity(target.Identity)})
+	_, err = t.service.propose(ctx, c.Request, fsm.Unlink{From: t.Name, Target: topics.Identity(target.Identity)})
 	return err
 }

@@ -56,7 +56,7 @@ func TestLinkToOtherServerDependsOnGetLinkProxy(t *testing.T) {
 		{"no caller", nil, obj("Foreign", "topic.b"), proto.StatusUnknownLocalException, 0},
 	} {
 		memnet.Run(t, c.name, func(t *testing.T) {
-			f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), func(config *Config) { config.Caller = c.caller })
+			f := startService(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), func(config *Config) { config.Caller = c.caller })
 			target := proto.NewProxy(c.target, far)
 			cl := f.dial(t)
 			if r := cl.call(obj("IceStorm", "topic.a"), "link", 0, linkParams(target, 3)); r.Status != c.status {
@@ -86,17 +86,17 @@ func TestLinkToOtherServerDependsOnGetLinkProxy(t *testing.T) {
 func TestLinkToOwnTopicIsStoredAsLocal(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		target   func(f *testFace) proto.Proxy
+		target   func(f *testService) proto.Proxy
 		callsOut bool
 	}{
-		{"our address", func(f *testFace) proto.Proxy { return f.topicProxy(f.group.View(), "b") }, false},
-		{"adapter", func(*testFace) proto.Proxy {
+		{"our address", func(f *testService) proto.Proxy { return f.topicProxy(f.group.View(), "b") }, false},
+		{"adapter", func(*testService) proto.Proxy {
 			p := proto.NewProxy(obj("IceStorm", "topic.b"))
 			p.AdapterID = "floe"
 			return p
 		}, false},
-		{"well known", func(*testFace) proto.Proxy { return proto.NewProxy(obj("IceStorm", "topic.b")) }, false},
-		{"another name of our host", func(f *testFace) proto.Proxy {
+		{"well known", func(*testService) proto.Proxy { return proto.NewProxy(obj("IceStorm", "topic.b")) }, false},
+		{"another name of our host", func(f *testService) proto.Proxy {
 			p := f.topicProxy(f.group.View(), "b")
 			p.Endpoints = slices.Clone(p.Endpoints)
 			p.Endpoints[0].Host = "localhost"
@@ -104,7 +104,7 @@ func TestLinkToOwnTopicIsStoredAsLocal(t *testing.T) {
 		}, true},
 	} {
 		memnet.Run(t, c.name, func(t *testing.T) {
-			f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), func(config *Config) {
+			f := startService(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), func(config *Config) {
 				if !c.callsOut {
 					config.Caller = nil
 				}
@@ -122,7 +122,7 @@ func TestLinkToOwnTopicIsStoredAsLocal(t *testing.T) {
 
 // A subscribe or link that races with destroy must leave no trace of the topic.
 func TestDestroyRacesWithSubscribeAndLink(t *testing.T) {
-	f := startFace(t, newGroup(t, "IceStorm", makeTopics("u")...), nil)
+	f := startService(t, newGroup(t, "IceStorm", makeTopics("u")...), nil)
 	want := f.group.View().Digest()
 	clients := []*peer{f.dial(t), f.dial(t), f.dial(t)}
 	target := obj("IceStorm", "topic.t")
@@ -149,7 +149,7 @@ func TestDestroyRacesWithSubscribeAndLink(t *testing.T) {
 
 func TestLinkToLocalNonTopicIsRejected(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), nil)
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), nil)
 		c := f.dial(t)
 		link := func(p proto.Proxy) proto.Reply {
 			return c.call(obj("IceStorm", "topic.a"), "link", 0, linkParams(p, 0))
@@ -184,7 +184,7 @@ func TestLinkToLocalNonTopicIsRejected(t *testing.T) {
 func TestTargetIsLocalOnlyIfAllEndpointsOfItsLinkObjectAre(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		caller := new(stubCaller)
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("b")...), func(config *Config) { config.Caller = caller })
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("b")...), func(config *Config) { config.Caller = caller })
 		far := proto.Endpoint{Type: proto.EndpointTCP, Host: "far", Port: 9}
 		target := proto.NewProxy(obj("IceStorm", "topic.b"), far)
 

@@ -21,18 +21,18 @@ const (
 )
 
 // locatorType implements Ice::Locator. Its operations are idempotent, but Ice 3.7 sends them as nonmutating.
-var locatorType = &server.Interface[*Face]{
+var locatorType = &server.Interface[*Service]{
 	IDs: []string{"::Ice::Locator", "::Ice::Object"},
 	ID:  "::Ice::Locator",
-	Operations: map[string]server.Operation[*Face]{
-		"findObjectById":  {Mode: proto.ModeIdempotent, Do: (*Face).findObjectByID},
-		"findAdapterById": {Mode: proto.ModeIdempotent, Inline: true, Do: (*Face).findAdapterByID},
-		"getRegistry":     {Mode: proto.ModeIdempotent, Inline: true, Do: (*Face).getRegistry},
+	Operations: map[string]server.Operation[*Service]{
+		"findObjectById":  {Mode: proto.ModeIdempotent, Do: (*Service).findObjectByID},
+		"findAdapterById": {Mode: proto.ModeIdempotent, Inline: true, Do: (*Service).findAdapterByID},
+		"getRegistry":     {Mode: proto.ModeIdempotent, Inline: true, Do: (*Service).getRegistry},
 	},
 }
 
 // findAdapterByID returns the adapter's endpoints in a proxy with a dummy identity, as IceGrid does.
-func (f *Face) findAdapterByID(_ context.Context, c *server.Call) error {
+func (f *Service) findAdapterByID(_ context.Context, c *server.Call) error {
 	id, err := oneString(c)
 	if err != nil {
 		return err
@@ -53,14 +53,14 @@ func (f *Face) findAdapterByID(_ context.Context, c *server.Call) error {
 }
 
 // ownAdapter reports whether an adapter id refers to this cluster or this node.
-func (f *Face) ownAdapter(id string) bool {
+func (f *Service) ownAdapter(id string) bool {
 	return id == clusterAdapter || f.config.Adapter.hasID(id) ||
 		f.config.Manager.Registration.hasID(id) || f.config.Publish.Registration.hasID(id)
 }
 
 // liveEndpoints returns the endpoints of the reachable voters, starting with this node.
-func (f *Face) liveEndpoints(of func(*fsm.View, string) []proto.Endpoint) []proto.Endpoint {
-	v := f.group.View()
+func (f *Service) liveEndpoints(of func(*fsm.View, string) []proto.Endpoint) []proto.Endpoint {
+	v := f.cluster.View()
 	var out []proto.Endpoint
 	nodes := 0
 	for _, n := range f.addressesIn(v).voters {
@@ -72,7 +72,7 @@ func (f *Face) liveEndpoints(of func(*fsm.View, string) []proto.Endpoint) []prot
 	return out
 }
 
-func (f *Face) findObjectByID(ctx context.Context, c *server.Call) error {
+func (f *Service) findObjectByID(ctx context.Context, c *server.Call) error {
 	id := c.In.Identity()
 	if err := c.In.Finish(); err != nil {
 		return err
@@ -86,7 +86,7 @@ func (f *Face) findObjectByID(ctx context.Context, c *server.Call) error {
 }
 
 // endpointsFor returns an object's endpoints. UDP endpoints are included only if the object receives events.
-func (f *Face) endpointsFor(id proto.Identity, s server.Servant) []proto.Endpoint {
+func (f *Service) endpointsFor(id proto.Identity, s server.Servant) []proto.Endpoint {
 	switch {
 	case roleOf(s) == RolePublish:
 		return f.liveEndpoints(f.eventEndpointsOf)
@@ -97,6 +97,6 @@ func (f *Face) endpointsFor(id proto.Identity, s server.Servant) []proto.Endpoin
 }
 
 // getRegistry returns a null proxy, because servers cannot register at this locator.
-func (f *Face) getRegistry(_ context.Context, c *server.Call) error {
+func (f *Service) getRegistry(_ context.Context, c *server.Call) error {
 	return returnProxy(c, proto.Proxy{})
 }

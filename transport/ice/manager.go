@@ -13,20 +13,20 @@ import (
 )
 
 // managerType implements TopicManager. createOrRetrieve was added in Ice 3.8.
-var managerType = &server.Interface[*Face]{
+var managerType = &server.Interface[*Service]{
 	IDs: []string{"::Ice::Object", "::IceStorm::TopicManager", "::IceStorm::TopicManagerInternal"},
 	ID:  "::IceStorm::TopicManagerInternal",
-	Operations: map[string]server.Operation[*Face]{
-		"create":            {Mode: proto.ModeNormal, Do: (*Face).create},
-		"createOrRetrieve":  {Mode: proto.ModeNormal, Do: (*Face).createOrRetrieve},
-		"retrieve":          {Mode: proto.ModeIdempotent, Do: (*Face).retrieve},
-		"retrieveAll":       {Mode: proto.ModeIdempotent, Inline: true, Do: (*Face).retrieveAll},
-		"getSliceChecksums": {Mode: proto.ModeIdempotent, Inline: true, Do: (*Face).getSliceChecksums},
-		"getReplicaNode":    {Mode: proto.ModeIdempotent, Inline: true, Do: (*Face).getReplicaNode},
+	Operations: map[string]server.Operation[*Service]{
+		"create":            {Mode: proto.ModeNormal, Do: (*Service).create},
+		"createOrRetrieve":  {Mode: proto.ModeNormal, Do: (*Service).createOrRetrieve},
+		"retrieve":          {Mode: proto.ModeIdempotent, Do: (*Service).retrieve},
+		"retrieveAll":       {Mode: proto.ModeIdempotent, Inline: true, Do: (*Service).retrieveAll},
+		"getSliceChecksums": {Mode: proto.ModeIdempotent, Inline: true, Do: (*Service).getSliceChecksums},
+		"getReplicaNode":    {Mode: proto.ModeIdempotent, Inline: true, Do: (*Service).getReplicaNode},
 	},
 }
 
-func (f *Face) create(ctx context.Context, c *server.Call) error {
+func (f *Service) create(ctx context.Context, c *server.Call) error {
 	name, err := oneString(c)
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func (f *Face) create(ctx context.Context, c *server.Call) error {
 	return f.returnTopic(c, name)
 }
 
-func (f *Face) createOrRetrieve(ctx context.Context, c *server.Call) error {
+func (f *Service) createOrRetrieve(ctx context.Context, c *server.Call) error {
 	name, err := oneString(c)
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (f *Face) createOrRetrieve(ctx context.Context, c *server.Call) error {
 	if err := f.check(c.Request, access.See, name); err != nil {
 		return err
 	}
-	if f.group.View().Graph.ID(name) == 0 {
+	if f.cluster.View().Graph.ID(name) == 0 {
 		_, err = f.change(ctx, c.Request, fsm.CreateTopic{Name: name})
 	}
 	if err != nil && !errors.Is(err, topics.ErrExists) {
@@ -58,7 +58,7 @@ func (f *Face) createOrRetrieve(ctx context.Context, c *server.Call) error {
 	return f.returnTopic(c, name)
 }
 
-func (f *Face) retrieve(ctx context.Context, c *server.Call) error {
+func (f *Service) retrieve(ctx context.Context, c *server.Call) error {
 	name, err := oneString(c)
 	if err != nil {
 		return err
@@ -67,22 +67,22 @@ func (f *Face) retrieve(ctx context.Context, c *server.Call) error {
 		return err
 	}
 	if !f.exists(ctx, name) {
-		c.Request.FailOver(f.group.Impaired())
+		c.Request.FailOver(f.cluster.Impaired())
 		return proto.NoSuchTopic(name)
 	}
 	return f.returnTopic(c, name)
 }
 
 // exists reports whether a topic exists. It asks the leader before it says no.
-func (f *Face) exists(ctx context.Context, name string) bool {
-	if f.config.AwaitQuorum != nil && f.group.View().Graph.ID(name) == 0 {
+func (f *Service) exists(ctx context.Context, name string) bool {
+	if f.config.AwaitQuorum != nil && f.cluster.View().Graph.ID(name) == 0 {
 		f.config.AwaitQuorum(ctx)
 	}
-	return f.group.View().Graph.ID(name) != 0 || f.fresh(ctx).Graph.ID(name) != 0
+	return f.cluster.View().Graph.ID(name) != 0 || f.fresh(ctx).Graph.ID(name) != 0
 }
 
-func (f *Face) returnTopic(c *server.Call, name string) error {
-	return returnProxy(c, f.topicProxy(f.group.View(), name))
+func (f *Service) returnTopic(c *server.Call, name string) error {
+	return returnProxy(c, f.topicProxy(f.cluster.View(), name))
 }
 
 // resultOverhead is the size of a reply without its results: header, id, status and encapsulation header.
@@ -91,11 +91,11 @@ const resultOverhead = proto.HeaderSize + 4 + 1 + 6
 // retrieveAll returns all topics with their proxies. Clients accept 1 MiB by default, so the proxies carry only as many
 // endpoints as fit in that size. If even one endpoint per proxy is too much, the reply may grow to the configured
 // maximum message size.
-func (f *Face) retrieveAll(_ context.Context, c *server.Call) error {
+func (f *Service) retrieveAll(_ context.Context, c *server.Call) error {
 	if err := c.In.Finish(); err != nil {
 		return err
 	}
-	v := f.group.View()
+	v := f.cluster.View()
 	p := forClient(c.Request, f.topicProxy(v, ""))
 	v = v.VisibleTo(permissions(c.Request))
 	endpoints, overhead := p.Endpoints, resultOverhead+v.Graph.Len()*len(p.AdapterID)
@@ -156,7 +156,7 @@ func appendTopics(dst []byte, v *fsm.View, p proto.Proxy, encoding proto.Version
 }
 
 // getSliceChecksums returns none, as IceStorm 3.7 does.
-func (f *Face) getSliceChecksums(_ context.Context, c *server.Call) error {
+func (f *Service) getSliceChecksums(_ context.Context, c *server.Call) error {
 	c.Out = proto.AppendStringDict(c.Out, nil)
 	return c.In.Finish()
 }
@@ -174,14 +174,14 @@ func oneProxy(c *server.Call) (proto.Proxy, error) {
 }
 
 // finderType implements IceStorm/Finder, through which icestormadmin finds the topic manager from just a host and port.
-var finderType = &server.Interface[*Face]{
+var finderType = &server.Interface[*Service]{
 	IDs: []string{"::Ice::Object", "::IceStorm::Finder"},
 	ID:  "::IceStorm::Finder",
-	Operations: map[string]server.Operation[*Face]{
-		"getTopicManager": {Mode: proto.ModeNormal, Inline: true, Do: (*Face).getTopicManager},
+	Operations: map[string]server.Operation[*Service]{
+		"getTopicManager": {Mode: proto.ModeNormal, Inline: true, Do: (*Service).getTopicManager},
 	},
 }
 
-func (f *Face) getTopicManager(_ context.Context, c *server.Call) error {
-	return returnProxy(c, f.callProxy(f.group.View(), managerName))
+func (f *Service) getTopicManager(_ context.Context, c *server.Call) error {
+	return returnProxy(c, f.callProxy(f.cluster.View(), managerName))
 }

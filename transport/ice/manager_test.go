@@ -12,7 +12,7 @@ import (
 
 func TestCreateOrRetrieveIsIdempotent(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm"), nil)
+		f := startService(t, newGroup(t, "IceStorm"), nil)
 		c := f.dial(t)
 		for range 2 {
 			d := c.result(manager, "createOrRetrieve", proto.ModeNormal, str("x"))
@@ -35,13 +35,13 @@ func TestRetrieveAllFailsIfReplyExceedsLimit(t *testing.T) {
 		for i := range 3000 {
 			g.must(t, fsm.CreateTopic{Name: fmt.Sprintf("%0250d", i)})
 		}
-		f := startFace(t, g, nil)
+		f := startService(t, g, nil)
 		r := f.dial(t).call(manager, "retrieveAll", proto.ModeIdempotent, nil)
 		if r.Status != proto.StatusUnknownException || !strings.Contains(r.Text, "3000 topics do not fit") {
 			t.Errorf("got %v %q", r.Status, r.Text)
 		}
 		// If the operator has raised the limit, clients are assumed to accept it too.
-		f = startFace(t, g, func(c *Config) { c.Server.MessageSizeMax = 4 << 20 })
+		f = startService(t, g, func(c *Config) { c.Server.MessageSizeMax = 4 << 20 })
 		d := f.dial(t).result(manager, "retrieveAll", proto.ModeIdempotent, nil)
 		if n := d.SeqSize(2); n != 3000 {
 			t.Errorf("topics = %d, want 3000", n)
@@ -75,7 +75,7 @@ func TestMaxEndpointsEstimateIsTight(t *testing.T) {
 
 func TestCreateRejectsInvalidTopicName(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm"), nil)
+		f := startService(t, newGroup(t, "IceStorm"), nil)
 		c := f.dial(t)
 		for _, n := range []string{strings.Repeat("x", 256), "\xff"} {
 			if r := c.call(manager, "create", 0, str(n)); r.Status != proto.StatusUnknownException || !strings.Contains(r.Text, "not a topic name") {

@@ -26,14 +26,14 @@ var (
 )
 
 // Locate returns the servant for id, or nil if there is no such object.
-func (f *Face) Locate(id proto.Identity) server.Servant {
+func (f *Service) Locate(id proto.Identity) server.Servant {
 	switch id {
 	case finderID:
 		return f.finder
 	case locatorID:
 		return f.locator
 	}
-	v := f.group.View()
+	v := f.cluster.View()
 	if id.Category != v.Graph.Instance() {
 		return f.locateLinkByID(id)
 	}
@@ -55,16 +55,16 @@ func (f *Face) Locate(id proto.Identity) server.Servant {
 }
 
 // locateTopic finds a topic, or the private publisher of a subscriber.
-func (f *Face) locateTopic(v *fsm.View, rest string) server.Servant {
+func (f *Service) locateTopic(v *fsm.View, rest string) server.Servant {
 	if id := v.Graph.ID(rest); id != 0 {
-		return topicServant{f.topicType.Bind(&topic{face: f, view: v, ID: id, Name: rest}), rest}
+		return topicServant{f.topicType.Bind(&topic{service: f, view: v, ID: id, Name: rest}), rest}
 	}
 	t, subscriber := splitPrivate(v.Graph, rest)
 	if t == nil {
 		return nil
 	}
 	if to := f.hub.Topic(t.Name); to != nil {
-		return &privatePublisher{face: f, topic: to, name: t.Name, subscriber: subscriber}
+		return &privatePublisher{service: f, topic: to, name: t.Name, subscriber: subscriber}
 	}
 	return nil
 }
@@ -86,24 +86,24 @@ func splitPrivate(g *topics.Graph, rest string) (*topics.Topic, topics.Identity)
 	}
 }
 
-func (f *Face) locatePublisher(name string) server.Servant {
+func (f *Service) locatePublisher(name string) server.Servant {
 	if t := f.hub.Topic(name); t != nil {
-		return &publisher{face: f, topic: t, name: name}
+		return &publisher{service: f, topic: t, name: name}
 	}
 	return nil
 }
 
-func (f *Face) locateLink(name string) server.Servant {
+func (f *Service) locateLink(name string) server.Servant {
 	if t := f.hub.Topic(name); t != nil {
-		return linkServant{linkType.Bind(&linkObject{face: f, topic: t}), name}
+		return linkServant{linkType.Bind(&linkObject{service: f, topic: t}), name}
 	}
 	return nil
 }
 
 // Refresh catches up with the leader before a client is told that a topic's object does not exist, because the topic
 // may just have been created through another node.
-func (f *Face) Refresh(ctx context.Context, id proto.Identity) bool {
-	v := f.group.View()
+func (f *Service) Refresh(ctx context.Context, id proto.Identity) bool {
+	v := f.cluster.View()
 	byName := id.Category == v.Graph.Instance() && isTopicObject(id.Name)
 	byID := id.Category == v.ClusterID && v.ClusterID != ""
 	if !byName && !byID {
@@ -114,7 +114,7 @@ func (f *Face) Refresh(ctx context.Context, id proto.Identity) bool {
 }
 
 // locateFresh is like Locate, but refreshes and tries again if the object is missing.
-func (f *Face) locateFresh(ctx context.Context, id proto.Identity) server.Servant {
+func (f *Service) locateFresh(ctx context.Context, id proto.Identity) server.Servant {
 	if s := f.Locate(id); s != nil {
 		return s
 	}

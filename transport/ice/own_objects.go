@@ -10,8 +10,8 @@ import (
 
 // AdapterOf returns the id of the replica group or adapter that serves an object, or "". If there are grants, the result
 // does not reveal whether a topic exists.
-func (f *Face) AdapterOf(id proto.Identity) string {
-	v, role := f.group.View(), RoleManager
+func (f *Service) AdapterOf(id proto.Identity) string {
+	v, role := f.cluster.View(), RoleManager
 	switch s := f.Locate(id); {
 	case v.Grants != nil && id.Category == v.Graph.Instance() && isTopicObject(id.Name):
 		if !strings.HasPrefix(id.Name, topicPrefix) {
@@ -33,6 +33,6 @@ func (f *Face) AdapterOf(id proto.Identity) string {
 }
 
 // Proxies returns a proxy of each of the two adapters, as clients get them. The identities mean nothing.
-func (f *Face) Proxies(v *fsm.View) (manager, publish proto.Proxy) {
+func (f *Service) Proxies(v *fsm.View) (manager, publish proto.Proxy) {
 	return f.callProxy(v, managerName), f.eventProxy(v, managerName)
 }

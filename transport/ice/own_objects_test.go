@@ -10,7 +10,7 @@ import (
 
 func TestAdapterOfNamesTheAdapterOfExistingObjects(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "I", makeTopics("a")...), func(c *Config) {
+		f := startService(t, newGroup(t, "I", makeTopics("a")...), func(c *Config) {
 			c.Manager.Registration, c.Publish.Registration = Adapter{ID: "M1", ReplicaGroup: "M"}, Adapter{ID: "P1"}
 		})
 		for name, want := range map[string]string{"TopicManager": "M", "topic.a": "M", "a.publish": "P1", "topic.b": "", "x": ""} {

@@ -11,9 +11,9 @@ import (
 
 // publisher receives a topic's events. Every operation is treated as an event, even ice_ping.
 type publisher struct {
-	face  *Face
-	topic Topic
-	name  string
+	service *Service
+	topic   Topic
+	name    string
 }
 
 // Inline returns true, because publishing never blocks.
@@ -31,7 +31,7 @@ func (p *publisher) Dispatch(ctx context.Context, r *server.Request, dst []byte)
 	keepUnlessOurs(p.topic, ev)
 	p.topic.Publish(ev, burst(r))
 	ev.Release()
-	return p.face.appendAccepted(ctx, dst, r)
+	return p.service.appendAccepted(ctx, dst, r)
 }
 
 // keepUnlessOurs prevents the reuse of a borrowed event, which other implementations of Topic may retain.
@@ -43,7 +43,7 @@ func keepUnlessOurs(t Topic, ev *delivery.Event) {
 
 // privatePublisher receives events for a single subscriber. They are not forwarded over links.
 type privatePublisher struct {
-	face       *Face
+	service    *Service
 	topic      Topic
 	name       string
 	subscriber topics.Identity
@@ -64,7 +64,7 @@ func (p *privatePublisher) Dispatch(ctx context.Context, r *server.Request, dst 
 	if !p.topic.PublishTo(p.subscriber, ev, burst(r)) {
 		return proto.AppendNotExist(dst, proto.StatusObjectNotExist, &r.Request)
 	}
-	return p.face.appendAccepted(ctx, dst, r)
+	return p.service.appendAccepted(ctx, dst, r)
 }
 
 // burst returns the connection's Burst, which coalesces the sends for events from one read. It may be nil.
@@ -101,7 +101,7 @@ func checkAccepted(r *server.Request) error {
 
 // appendAccepted appends the reply to an accepted event. As in IceStorm, an unsupported encoding gets an error reply
 // even though the event is delivered.
-func (f *Face) appendAccepted(ctx context.Context, dst []byte, r *server.Request) []byte {
+func (f *Service) appendAccepted(ctx context.Context, dst []byte, r *server.Request) []byte {
 	if err := checkAccepted(r); err != nil {
 		f.redirectPublisher(ctx, r, err)
 		return server.AppendError(dst, r, err)

@@ -37,7 +37,7 @@ func (a *Adapter) hasID(id string) bool { return id != "" && (id == a.ID || id =
 
 // Register keeps an adapter's endpoints registered at its locator until
 // Shutdown withdraws them. It ignores an adapter without an ID.
-func (f *Face) Register(a Adapter, endpoints []proto.Endpoint) {
+func (f *Service) Register(a Adapter, endpoints []proto.Endpoint) {
 	if a.ID == "" {
 		return
 	}
@@ -55,7 +55,7 @@ func (f *Face) Register(a Adapter, endpoints []proto.Endpoint) {
 
 // AwaitRegistration waits for the first attempt to register each adapter. It
 // must not run concurrently with Register.
-func (f *Face) AwaitRegistration() { f.registering.Wait() }
+func (f *Service) AwaitRegistration() { f.registering.Wait() }
 
 // registration is the entry of one adapter at a registry.
 type registration struct {

@@ -12,9 +12,9 @@ import (
 
 // replica is this node as "icestormadmin replica" sees it. index is its position among the Raft servers, sorted by id.
 type replica struct {
-	face  *Face
-	view  *fsm.View
-	index int
+	service *Service
+	view    *fsm.View
+	index   int
 }
 
 var nodeType = &server.Interface[*replica]{
@@ -32,17 +32,17 @@ func indexOf(v *fsm.View, id string) int {
 	return slices.IndexFunc(v.Servers, func(s fsm.Server) bool { return s.ID == id })
 }
 
-func (f *Face) locateNode(v *fsm.View, name string) server.Servant {
+func (f *Service) locateNode(v *fsm.View, name string) server.Servant {
 	i := indexOf(v, f.config.Node)
 	if i < 0 || name != nodeName(i) {
 		return nil
 	}
-	return nodeType.Bind(&replica{face: f, view: v, index: i})
+	return nodeType.Bind(&replica{service: f, view: v, index: i})
 }
 
 // getReplicaNode returns a null proxy on a single-node cluster, which icestormadmin reports as not replicated.
-func (f *Face) getReplicaNode(_ context.Context, c *server.Call) error {
-	v := f.group.View()
+func (f *Service) getReplicaNode(_ context.Context, c *server.Call) error {
+	v := f.cluster.View()
 	i := indexOf(v, f.config.Node)
 	if i < 0 || len(v.Servers) < 2 {
 		return returnProxy(c, proto.Proxy{})
@@ -51,7 +51,7 @@ func (f *Face) getReplicaNode(_ context.Context, c *server.Call) error {
 }
 
 // nodeProxy returns a node's Node proxy, with only that node's endpoints.
-func (f *Face) nodeProxy(v *fsm.View, index int) proto.Proxy {
+func (f *Service) nodeProxy(v *fsm.View, index int) proto.Proxy {
 	id := proto.Identity{Name: nodeName(index), Category: v.Graph.Instance()}
 	return proto.NewProxy(id, streams(f.endpointsOf(v, v.Servers[index].ID))...)
 }
@@ -59,7 +59,7 @@ func (f *Face) nodeProxy(v *fsm.View, index int) proto.Proxy {
 func (r *replica) nodes(_ context.Context, c *server.Call) error {
 	infos := make([]proto.NodeInfo, len(r.view.Servers))
 	for i := range infos {
-		infos[i] = proto.NodeInfo{ID: int32(i), Node: forClient(c.Request, r.face.nodeProxy(r.view, i))}
+		infos[i] = proto.NodeInfo{ID: int32(i), Node: forClient(c.Request, r.service.nodeProxy(r.view, i))}
 	}
 	c.Out = proto.AppendNodeInfos(c.Out, infos, c.In.Encoding())
 	return c.In.Finish()
@@ -68,15 +68,15 @@ func (r *replica) nodes(_ context.Context, c *server.Call) error {
 // query reports the Raft state as an IceStorm election state. Without a leader, the state is "election" and there is no
 // coordinator. Max is the size of the cluster, as in the capture ha-node-query.
 func (r *replica) query(_ context.Context, c *server.Call) error {
-	manager := proto.NewProxy(proto.Identity{Name: managerName, Category: r.view.Graph.Instance()}, streams(r.face.own)...)
+	manager := proto.NewProxy(proto.Identity{Name: managerName, Category: r.view.Graph.Instance()}, streams(r.service.own)...)
 	q := proto.QueryInfo{ID: int32(r.index), Coord: -1, Replica: forClient(c.Request, manager),
 		State: proto.NodeElection, Max: int32(len(r.view.Servers))}
-	leader, term := r.face.leader()
+	leader, term := r.service.leader()
 	q.Group = fmt.Sprintf("%s:%d", r.view.ClusterID, term)
 	if i := indexOf(r.view, leader); i >= 0 {
 		q.Coord, q.State = int32(i), proto.NodeNormal
 	}
-	if leader == r.face.config.Node {
+	if leader == r.service.config.Node {
 		q.Up = r.up()
 	}
 	c.Out = proto.AppendQueryInfo(c.Out, &q, c.In.Encoding())
@@ -87,20 +87,20 @@ func (r *replica) query(_ context.Context, c *server.Call) error {
 func (r *replica) up() []proto.GroupInfo {
 	var out []proto.GroupInfo
 	for i, s := range r.view.Servers {
-		if i != r.index && r.face.live(s.ID) {
+		if i != r.index && r.service.live(s.ID) {
 			out = append(out, proto.GroupInfo{ID: int32(i)})
 		}
 	}
 	return out
 }
 
-func (f *Face) leader() (string, uint64) {
+func (f *Service) leader() (string, uint64) {
 	if f.config.Leader == nil {
 		return "", 0
 	}
 	return f.config.Leader()
 }
 
-func (f *Face) live(id string) bool {
+func (f *Service) live(id string) bool {
 	return id == f.config.Node || f.config.Live == nil || f.config.Live(id)
 }

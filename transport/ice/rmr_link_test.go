@@ -28,7 +28,7 @@ func messagesGroup(t *testing.T) *fakeGroup {
 // ObjectNotExist.
 func TestRMRLinksCanBeListedAndRemovedOverIce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, messagesGroup(t), nil)
+		f := startService(t, messagesGroup(t), nil)
 		cl, a := f.dial(t), obj("IceStorm", "topic.a")
 		d := cl.result(a, "getLinkInfoSeq", proto.ModeIdempotent, nil)
 		infos := d.LinkInfos()
@@ -65,7 +65,7 @@ func TestRMRLinksCanBeListedAndRemovedOverIce(t *testing.T) {
 }
 
 func TestAdminShowsRMRLinks(t *testing.T) {
-	f := startFace(t, messagesGroup(t), nil)
+	f := startService(t, messagesGroup(t), nil)
 	stdout, stderr, exit := peers.Admin(t, f.managerProxy(), "links; subscribers a")
 	want := "a to b with cost 1\na to rmr:12050 with cost -5\na to rmr:12050/3 with cost -5\n" +
 		"a: subscribers:\n\tIceStorm/topic.b\n\trmr/12050\n\trmr/12050\\/3\n"
@@ -79,7 +79,7 @@ func TestAdminShowsRMRLinks(t *testing.T) {
 
 // Ice's destroy has no force option, so a topic that a route refers to cannot be destroyed.
 func TestAdminCannotDestroyTopicUsedByRoute(t *testing.T) {
-	f := startFace(t, messagesGroup(t), nil)
+	f := startService(t, messagesGroup(t), nil)
 	f.group.must(t, fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.FullTable, Records: []fsm.RouteRecord{
 		{Verb: routing.Route, MType: 20, SubID: -1, Groups: [][]string{{"topic:a"}}}}}}})
 	_, stderr, exit := peers.Admin(t, f.managerProxy(), "destroy a")

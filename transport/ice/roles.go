@@ -67,16 +67,16 @@ func (o *AdapterOptions) localProxy(id proto.Identity, endpoints []proto.Endpoin
 }
 
 // ServeRole is Serve for a listener of one object adapter.
-func (f *Face) ServeRole(l net.Listener, t server.Transport, role Role) error {
+func (f *Service) ServeRole(l net.Listener, t server.Transport, role Role) error {
 	return f.servers[role].Serve(l, t)
 }
 
 // ServePacketRole is ServePacket for a socket of one object adapter.
-func (f *Face) ServePacketRole(p net.PacketConn, role Role) error {
+func (f *Service) ServePacketRole(p net.PacketConn, role Role) error {
 	return f.servers[role].ServePacket(p, "udp")
 }
 
-func (f *Face) newRoleServer(config server.Config, role Role, o *AdapterOptions) *server.Server {
+func (f *Service) newRoleServer(config server.Config, role Role, o *AdapterOptions) *server.Server {
 	config.Objects = roleObjects{f, role}
 	config.MessageSizeMax = cmp.Or(o.MessageSizeMax, config.MessageSizeMax)
 	config.Connections = cmp.Or(o.Connections, config.Connections)
@@ -85,13 +85,13 @@ func (f *Face) newRoleServer(config server.Config, role Role, o *AdapterOptions)
 
 // roleObjects are the objects of one adapter.
 type roleObjects struct {
-	*Face
+	*Service
 	role Role
 }
 
 // Locate implements [server.Objects].
 func (o roleObjects) Locate(id proto.Identity) server.Servant {
-	s := o.Face.Locate(id)
+	s := o.Service.Locate(id)
 	if s == nil || roleOf(s) == o.role || o.role == RoleManager && o.config.ManagerTakesEvents {
 		return s
 	}
@@ -102,10 +102,10 @@ func (o roleObjects) Locate(id proto.Identity) server.Servant {
 // the TopicManager adapter: the connection waits with it, and elsewhere that would hold up events.
 func (o roleObjects) Refresh(ctx context.Context, id proto.Identity) bool {
 	if o.role == RoleManager && !o.config.ManagerTakesEvents && o.config.AwaitQuorum != nil &&
-		id.Category == o.group.View().Graph.Instance() && strings.HasPrefix(id.Name, topicPrefix) {
+		id.Category == o.cluster.View().Graph.Instance() && strings.HasPrefix(id.Name, topicPrefix) {
 		o.config.AwaitQuorum(ctx)
 	}
-	return o.Face.Refresh(ctx, id)
+	return o.Service.Refresh(ctx, id)
 }
 
 // linkServant marks the servant of a link object.

@@ -24,7 +24,7 @@ import (
 )
 
 // dialTLS connects to a new ssl listener with a certificate of the role.
-func (f *testFace) dialTLS(t *testing.T, role fsm.Role, staysSecure bool) *peer {
+func (f *testService) dialTLS(t *testing.T, role fsm.Role, staysSecure bool) *peer {
 	t.Helper()
 	cert := []tls.Certificate{testca.New(t, "demo").Client("c", role, time.Hour)}
 	l := memnet.Listen(t)
@@ -45,7 +45,7 @@ func TestSecureClientsGetNoPlaintextStreamEndpoint(t *testing.T) {
 			fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity(far.Identity), Proxy: marshal(&far)}},
 			fsm.SetMember{Member: fsm.Member{ID: "n2", Addresses: map[string][]string{"ice": endpoints}}})...)
 		g.servers("n1", "n2")
-		f := startFace(t, g, func(c *Config) { c.Endpoints = endpoints })
+		f := startService(t, g, func(c *Config) { c.Endpoints = endpoints })
 		a, node := obj("IceStorm", "topic.a"), obj("IceStorm", "node0")
 		for _, stays := range []bool{true, false} {
 			c, fresh := f.dialTLS(t, fsm.RoleOperate, stays), fmt.Sprint(stays)
@@ -90,7 +90,7 @@ func TestRoleAppliesWithoutGrants(t *testing.T) {
 			fsm.RoleOperate: "exists ok ok ok ok",
 		} {
 			g := newGroup(t, "IceStorm", fsm.CreateTopic{Name: "a"})
-			f := startFace(t, g, func(c *Config) { c.Server.Verify = func([]*x509.Certificate) error { return nil } })
+			f := startService(t, g, func(c *Config) { c.Server.Verify = func([]*x509.Certificate) error { return nil } })
 			c, a := f.dialTLS(t, role, true), obj("IceStorm", "topic.a")
 			subscriber := proto.NewProxy(obj("s", "x"), proto.Endpoint{Type: proto.EndpointTCP, Host: "h", Port: 1})
 			got := outcomes(
@@ -110,7 +110,7 @@ func TestCreateDoesNotRevealAHiddenTopic(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t, "IceStorm", append(makeTopics("hidden"), fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous, Publish: []string{"new"}}})...)
 		g.ahead = makeTopics("new") // created through another node
-		c := startFace(t, g, nil).dial(t)
+		c := startService(t, g, nil).dial(t)
 		got := outcomes(c.call(manager, "create", proto.ModeNormal, str("new")), c.call(manager, "create", proto.ModeNormal, str("hidden")))
 		if got != "exists denied" {
 			t.Errorf("got %s", got)
@@ -152,7 +152,7 @@ func TestSubscribingAnOwnObjectNeedsTheRulesOfItsOperations(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("t", "v")...), func(c *Config) { c.Access = rules })
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("t", "v")...), func(c *Config) { c.Access = rules })
 		c := f.dial(t)
 		var replies []proto.Reply
 		for _, id := range subscribers {
@@ -169,7 +169,7 @@ func TestSubscribingAnOwnObjectNeedsTheRulesOfItsOperations(t *testing.T) {
 func TestCertificateMayRemoveWhatItsAddressHasSubscribed(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t, "IceStorm", makeTopics("a")...)
-		f := startFace(t, g, func(c *Config) { c.Server.Verify = func([]*x509.Certificate) error { return nil } })
+		f := startService(t, g, func(c *Config) { c.Server.Verify = func([]*x509.Certificate) error { return nil } })
 		c := f.dialTLS(t, fsm.RoleRead, true)
 		for i, tt := range []struct{ owner, host, want string }{
 			{"127.0.0.1", "10.0.0.9", "ok"},
@@ -203,7 +203,7 @@ func TestCertificateMayRemoveWhatItsAddressHasSubscribed(t *testing.T) {
 func TestHandshakeIsReportedOnlyIfTheCertificateIsTheCause(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var reported atomic.Int32
-		f := startFace(t, newGroup(t, "IceStorm"), func(c *Config) { c.Server.BadCertificate = func(netip.Addr, error) { reported.Add(1) } })
+		f := startService(t, newGroup(t, "IceStorm"), func(c *Config) { c.Server.BadCertificate = func(netip.Addr, error) { reported.Add(1) } })
 		cert := []tls.Certificate{testca.New(t, "demo").Client("c", fsm.RoleRead, time.Hour)}
 		for _, tt := range []struct {
 			verdict error

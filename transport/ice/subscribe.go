@@ -29,11 +29,11 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	if subscriber.IsNull() {
 		return proto.InvalidSubscriber("subscriber is a null proxy")
 	}
-	if err := t.face.allowSubscriber(c.Request, subscriber.Identity); err != nil {
+	if err := t.service.allowSubscriber(c.Request, subscriber.Identity); err != nil {
 		return err
 	}
 	id := topics.Identity(subscriber.Identity)
-	badQoS := checkQoS(qos, subscriber.Mode, t.face.config.StrictQoS)
+	badQoS := checkQoS(qos, subscriber.Mode, t.service.config.StrictQoS)
 	if badQoS != nil && t.view.Graph.FindSubscription(t.Name, id) == nil { // AlreadySubscribed takes precedence
 		return badQoS
 	}
@@ -41,7 +41,7 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	var op fsm.Subscribe
 	propose := func(old *topics.Subscription) error {
 		takesOver := old != nil && badQoS == nil && t.mayTakeOver(ctx, old, subscriber)
-		_, err := t.face.changeAs(ctx, c.Request, func(client *auth.Decision) fsm.Op {
+		_, err := t.service.changeAs(ctx, c.Request, func(client *auth.Decision) fsm.Op {
 			op = fsm.Subscribe{Topic: t.Name, Subscription: ownedBy(t.view, client, sub)}
 			if !takesOver {
 				return op
@@ -54,7 +54,7 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	known := t.view.Graph.FindSubscription(t.Name, id)
 	err = propose(known)
 	for errors.Is(err, topics.ErrSubscribed) { // the replica may have lagged, or another call came first
-		v := t.face.group.View()
+		v := t.service.cluster.View()
 		current := v.Graph.FindSubscription(t.Name, id)
 		if reflect.DeepEqual(current, known) || !v.MayHaveDurableEvents(t.Name, time.Now().UnixNano()) {
 			break
@@ -64,15 +64,15 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	}
 	if errors.Is(err, topics.ErrSubscribed) {
 		// After AlreadySubscribed, a client would wait for events.
-		if s := t.face.group.View().Graph.FindSubscription(t.Name, id); s != nil && s.Group != "" {
+		if s := t.service.cluster.View().Graph.FindSubscription(t.Name, id); s != nil && s.Group != "" {
 			return proto.InvalidSubscriber("group/" + s.Group + " is a queue group of this topic; use another identity")
 		}
-		err = cmp.Or(t.face.renew(ctx, c.Request, op), err)
+		err = cmp.Or(t.service.renew(ctx, c.Request, op), err)
 	}
 	if err != nil {
 		return wireError(c.Request, err)
 	}
-	return returnProxy(c, t.face.privateProxy(t.face.group.View(), t.Name, id))
+	return returnProxy(c, t.service.privateProxy(t.service.cluster.View(), t.Name, id))
 }
 
 func canReply(mode proto.ProxyMode) bool {
@@ -81,7 +81,7 @@ func canReply(mode proto.ProxyMode) bool {
 
 // mayTakeOver reports whether a subscriber with that proxy may take over a subscription.
 func (t *topic) mayTakeOver(ctx context.Context, s *topics.Subscription, proxy proto.Proxy) bool {
-	failing, encoded, replies := t.face.config.Failing, marshal(&proxy), canReply(proxy.Mode)
+	failing, encoded, replies := t.service.config.Failing, marshal(&proxy), canReply(proxy.Mode)
 	sameProxy := bytes.Equal(s.Proxy, encoded) || replies && proxies.SameObject(s.Proxy, encoded)
 	possible := failing != nil && s.Group == ""
 	keepsDurability := sameProxy || replies
@@ -152,6 +152,6 @@ func (t *topic) unsubscribe(ctx context.Context, c *server.Call) error {
 		return proto.InvalidSubscriber("subscriber is a null proxy")
 	}
 	op := fsm.Unsubscribe{Topic: t.Name, Identity: topics.Identity(subscriber.Identity)}
-	_, err = t.face.propose(ctx, c.Request, op)
+	_, err = t.service.propose(ctx, c.Request, op)
 	return err
 }

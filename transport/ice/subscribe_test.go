@@ -22,7 +22,7 @@ func subscribeParams(qos map[string]string, p proto.Proxy) func([]byte) []byte {
 // Any retryCount is accepted in any proxy mode, and the identity can be reused after unsubscribing.
 func TestRetryCountIsNeverRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c := f.dial(t)
 		topic := obj("IceStorm", "topic.a")
 		for _, mode := range []proto.ProxyMode{proto.Twoway, proto.Oneway, proto.BatchOneway, proto.Datagram} {
@@ -47,7 +47,7 @@ func TestRetryCountIsNeverRefused(t *testing.T) {
 
 func TestSubscribeWithoutQuorumHasNoEffect(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c := f.dial(t)
 		topic, params := obj("IceStorm", "topic.a"), subscribeParams(nil, proto.NewProxy(obj("s", "x")))
 		f.group.Fail(errNoQuorum)
@@ -66,7 +66,7 @@ func TestSubscribeWithoutQuorumHasNoEffect(t *testing.T) {
 func TestSubscribeSurvivesCorruptProxies(t *testing.T) {
 	needs.Time(t)
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c := f.dial(t)
 		topic := obj("IceStorm", "topic.a")
 		good := marshal(&proto.Proxy{Identity: obj("s", "x"), Encoding: proto.Encoding11, Endpoints: f.own})
@@ -85,7 +85,7 @@ func TestSubscribeSurvivesCorruptProxies(t *testing.T) {
 func TestLiveSubscriberMayChangeOnlyToAModeWithReplies(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t, "IceStorm", makeTopics("a")...)
-		c := startFace(t, g, func(c *Config) {
+		c := startService(t, g, func(c *Config) {
 			c.Failing = func(_ context.Context, _ topics.ID, _ *topics.Subscription, sameProxy bool) bool { return sameProxy }
 		}).dial(t)
 		for _, step := range []struct {
@@ -104,7 +104,7 @@ func TestLiveSubscriberMayChangeOnlyToAModeWithReplies(t *testing.T) {
 
 func TestIceClientCanNeitherTakeNorRemoveAGroup(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", append(makeTopics("a"), fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}, fsm.AddGroup{Topic: "a", Name: "billing"})...), nil)
+		f := startService(t, newGroup(t, "IceStorm", append(makeTopics("a"), fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}, fsm.AddGroup{Topic: "a", Name: "billing"})...), nil)
 		c, topic := f.dial(t), obj("IceStorm", "topic.a")
 		p := proto.NewProxy(obj("group", "billing"), proto.Endpoint{Type: proto.EndpointTCP, Host: "h", Port: 1})
 		r := c.call(topic, "subscribeAndGetPublisher", 0, subscribeParams(nil, p))

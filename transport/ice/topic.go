@@ -14,8 +14,8 @@ import (
 
 // topic is the servant of a topic, bound to the view that was current when the request arrived.
 type topic struct {
-	face *Face
-	view *fsm.View
+	service *Service
+	view    *fsm.View
 	// The topic's lists are read from view on demand, so that a call costs the same however long they are.
 	ID   topics.ID
 	Name string
@@ -54,17 +54,17 @@ func (t *topic) getName(_ context.Context, c *server.Call) error {
 }
 
 func (t *topic) getPublisher(_ context.Context, c *server.Call) error {
-	return returnProxy(c, t.face.publisherProxy(t.view, t.Name))
+	return returnProxy(c, t.service.publisherProxy(t.view, t.Name))
 }
 
 // getNonReplicatedPublisher returns a publisher proxy with only this node's endpoints.
 func (t *topic) getNonReplicatedPublisher(_ context.Context, c *server.Call) error {
 	id := proto.Identity{Name: t.Name + publishSuffix, Category: t.view.Graph.Instance()}
-	return returnProxy(c, t.face.config.Publish.localProxy(id, t.face.ownEvents))
+	return returnProxy(c, t.service.config.Publish.localProxy(id, t.service.ownEvents))
 }
 
 func (t *topic) getLinkProxy(_ context.Context, c *server.Call) error {
-	return returnProxy(c, t.face.linkProxy(t.view, t.Name))
+	return returnProxy(c, t.service.linkProxy(t.view, t.Name))
 }
 
 // destroy refuses a topic with a durable queue group, because Ice has no way to ask for consent. Many stop scripts destroy
@@ -73,11 +73,11 @@ func (t *topic) destroy(ctx context.Context, c *server.Call) error {
 	if err := c.In.Finish(); err != nil {
 		return err
 	}
-	current := t.face.fresh(ctx).Graph.Topic(t.Name)
+	current := t.service.fresh(ctx).Graph.Topic(t.Name)
 	if current != nil && len(current.Groups()) > 0 {
 		return unknownException(fmt.Sprintf("topic %q has a queue group; use floe destroy, or first floe group remove", t.Name))
 	}
-	_, err := t.face.propose(ctx, c.Request, fsm.DestroyTopic{Name: t.Name})
+	_, err := t.service.propose(ctx, c.Request, fsm.DestroyTopic{Name: t.Name})
 	return err
 }
 
@@ -113,10 +113,10 @@ func linkName(l topics.Link, target topics.Identity) string {
 // cluster's endpoints, so that a call on it gets ObjectNotExist.
 func (t *topic) linkTarget(r *server.Request, l topics.Link) proto.Proxy {
 	if l.Remote == nil {
-		return forClient(r, t.face.topicProxy(t.view, t.view.Graph.ByID(l.To).Name))
+		return forClient(r, t.service.topicProxy(t.view, t.view.Graph.ByID(l.To).Name))
 	}
 	if l.Remote.Messages != nil {
-		return forClient(r, proto.NewProxy(proto.Identity(l.Remote.Identity), t.face.addressesIn(t.view).stream...))
+		return forClient(r, proto.NewProxy(proto.Identity(l.Remote.Identity), t.service.addressesIn(t.view).stream...))
 	}
 	if p := unmarshal(l.Remote.Proxy); !p.IsNull() {
 		return p

@@ -167,7 +167,7 @@ func replay(t *testing.T, name string, lines []capture.Message) {
 	case "raw-size-too-big": // the capture lacks the oversized header that its title describes
 		lines = append(lines, capture.Message{Side: "C", Bytes: proto.AppendHeader(nil, proto.Header{Size: proto.DefaultMaxSize + 1})})
 	}
-	f := scenarioFace(t, s)
+	f := scenarioService(t, s)
 	if lines[0].FromClient() {
 		replayDatagrams(t, f, lines)
 	} else {
@@ -176,11 +176,11 @@ func replay(t *testing.T, name string, lines []capture.Message) {
 	checkScenario(t, f, s)
 }
 
-// scenarioFace starts a Face that advertises the addresses in the captures.
-func scenarioFace(t *testing.T, s scenario) *testFace {
+// scenarioService starts a Service that advertises the addresses in the captures.
+func scenarioService(t *testing.T, s scenario) *testService {
 	if s.instance == "" {
 		g := newGroup(t, "IceStorm", s.setup...)
-		return startFace(t, g, func(c *Config) {
+		return startService(t, g, func(c *Config) {
 			c.Endpoints = []string{"tcp -h 127.0.0.1 -p 10000 -t 60000", "udp -h 127.0.0.1 -p 10000"}
 		})
 	}
@@ -191,7 +191,7 @@ func scenarioFace(t *testing.T, s scenario) *testFace {
 	}
 	g.servers("n0", "n1", "n2")
 	node := stdcmp.Or(s.node, "n1")
-	return startFace(t, g, func(c *Config) {
+	return startService(t, g, func(c *Config) {
 		c.Node, c.Endpoints = node, []string{"tcp -h 127.0.0.1 -p " + ports[node] + " -t 60000"}
 		c.Leader = func() (string, uint64) { return node, 4 }
 	})
@@ -236,7 +236,7 @@ func replyDecoder(t *testing.T, lines []capture.Message) *proto.Decoder {
 	return nil
 }
 
-func replayDatagrams(t *testing.T, f *testFace, lines []capture.Message) {
+func replayDatagrams(t *testing.T, f *testService, lines []capture.Message) {
 	conn, err := net.Dial("udp", f.udp)
 	if err != nil {
 		t.Fatal(err)
@@ -249,7 +249,7 @@ func replayDatagrams(t *testing.T, f *testFace, lines []capture.Message) {
 
 // replayStream sends the client's messages and compares the replies. If a capture ends with a client message, the
 // server must close the connection.
-func replayStream(t *testing.T, f *testFace, name string, lines []capture.Message) {
+func replayStream(t *testing.T, f *testService, name string, lines []capture.Message) {
 	c := f.dial(t)
 	for _, l := range lines {
 		if l.FromClient() {
@@ -321,7 +321,7 @@ func stream(port int) []byte {
 }
 
 // checkScenario waits for the expected events, and checks them and the expected topics.
-func checkScenario(t *testing.T, f *testFace, s scenario) {
+func checkScenario(t *testing.T, f *testService, s scenario) {
 	t.Helper()
 	got := f.hub.wait(len(s.events))
 	for i := range got {
@@ -342,7 +342,7 @@ func TestReplicaQueryMatchesCapture(t *testing.T) {
 		want := queryOf(t, replyDecoder(t, capture.Ice(t, "proto/testdata/ha-node-query.txt")))
 		g := newGroup(t, "HA")
 		g.servers("n0", "n1", "n2")
-		f := startFace(t, g, func(c *Config) {
+		f := startService(t, g, func(c *Config) {
 			c.Node, c.Endpoints = "n2", []string{"tcp -h 127.0.0.1 -p 10030"}
 			c.Leader = func() (string, uint64) { return "n2", 4 }
 		})
@@ -367,7 +367,7 @@ func queryOf(t *testing.T, d *proto.Decoder) proto.QueryInfo {
 	return q
 }
 
-// FuzzConversation sends arbitrary bytes over one connection to a Face. The seeds are captures of real clients.
+// FuzzConversation sends arbitrary bytes over one connection to a Service. The seeds are captures of real clients.
 func FuzzConversation(f *testing.F) {
 	files, _ := filepath.Glob("proto/testdata/*.txt")
 	for _, file := range files {
@@ -385,7 +385,7 @@ func FuzzConversation(f *testing.F) {
 func converse(t *testing.T, sent []byte) {
 	g := newGroup(t, "IceStorm", linked...)
 	hub := &fakeHub{group: g, added: make(chan struct{}, 1)}
-	face, err := New(Config{Node: "n1", Group: g, Hub: hub, Endpoints: []string{"tcp -h 127.0.0.1 -p 10000"},
+	face, err := New(Config{Node: "n1", Cluster: g, Hub: hub, Endpoints: []string{"tcp -h 127.0.0.1 -p 10000"},
 		Server: server.Config{MessageSizeMax: 1 << 16, FrameTimeout: time.Second, CloseTimeout: time.Millisecond}})
 	if err != nil {
 		t.Fatal(err)

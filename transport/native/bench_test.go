@@ -15,7 +15,7 @@ func BenchmarkSubjectsInTurn(b *testing.B) {
 		b.Run(fmt.Sprintf("subjects=%d/subscribers=%d", load.subjects, load.subscribers), func(b *testing.B) {
 			names := numbers(load.subjects, "bench.%d")
 			g := newGroup(b, names[:min(len(names), 1000)]...)
-			n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g})})
+			n := New(Config{Cluster: g, Hub: delivery.New(delivery.Config{Cluster: g})})
 			var subjects [][]byte
 			for _, name := range names {
 				subjects = append(subjects, []byte(name))

@@ -244,7 +244,7 @@ func TestClientBacklogIsCountedInEvents(t *testing.T) {
 			}
 			defer budget.Close()
 			g := newGroup(t, "a")
-			n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g, Opener: noIceOpener{}, Budget: budget}), QueueEvents: c.limit})
+			n := New(Config{Cluster: g, Hub: delivery.New(delivery.Config{Cluster: g, Opener: noIceOpener{}, Budget: budget}), QueueEvents: c.limit})
 			client := connect(t, n, "a")
 			for part := range slices.Chunk(numbers(events, "%0200d"), 50) {
 				client.send("a", part...)
@@ -409,7 +409,7 @@ func BenchmarkQueueGroupRequest(b *testing.B) {
 	for _, members := range []int{1, 100, 10_000} {
 		b.Run(fmt.Sprint(members), func(b *testing.B) {
 			g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
-			n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g})})
+			n := New(Config{Cluster: g, Hub: delivery.New(delivery.Config{Cluster: g})})
 			c := n.Connect("", signalWriter{wake.NewSignal()})
 			for id := range members {
 				if err := c.Subscribe(strconv.Itoa(id), "job", "g"); err != nil {

@@ -44,8 +44,8 @@ func (n *Native) readToEnd(in *inlet) {
 // followCluster stops the inlets once this node has the state of another cluster, in which topic ids mean something else.
 // The outlets may already serve that cluster's members, so the caller of Serve ends the former ones. n.mu must be held.
 func (n *Native) followCluster(v *fsm.View) {
-	previous := n.cluster
-	n.cluster = v.ClusterID
+	previous := n.clusterID
+	n.clusterID = v.ClusterID
 	if previous == "" || previous == v.ClusterID {
 		return
 	}

@@ -42,7 +42,7 @@ func (g *group) do(t testing.TB, op fsm.Op) {
 // newAlone returns a Native without topics or other nodes, for the tests of its parts.
 func newAlone(c Config) *Native {
 	g := fakecluster.New(fsm.New(fsm.Config{}))
-	c.Group, c.Hub = g, delivery.New(delivery.Config{Group: g})
+	c.Cluster, c.Hub = g, delivery.New(delivery.Config{Cluster: g})
 	return New(c)
 }
 
@@ -168,8 +168,8 @@ func (n *net) setCut(id string, cut bool) {
 func (n *net) start(id string, change ...func(*Config)) *Native {
 	n.t.Helper()
 	n.group.do(n.t, fsm.SetMember{Member: fsm.Member{ID: id}})
-	hub := delivery.New(delivery.Config{Group: n.group, Opener: noIceOpener{}})
-	config := Config{Node: id, Group: n.group, Hub: hub, Open: func(ctx context.Context, to string) (Stream, error) { return n.dial(ctx, id, to) }}
+	hub := delivery.New(delivery.Config{Cluster: n.group, Opener: noIceOpener{}})
+	config := Config{Node: id, Cluster: n.group, Hub: hub, Open: func(ctx context.Context, to string) (Stream, error) { return n.dial(ctx, id, to) }}
 	for _, f := range change {
 		f(&config)
 	}

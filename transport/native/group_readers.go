@@ -103,7 +103,7 @@ func (c *Client) WithheldTopics(subjects, group string) []string {
 		return nil
 	}
 
-	names := c.native.declared.matching(c.native.config.Group.View().Graph, subjects, group)
+	names := c.native.declared.matching(c.native.config.Cluster.View().Graph, subjects, group)
 	if g := c.guard.Load(); g != nil {
 		names = slices.DeleteFunc(names, func(name string) bool { return !g.receives(subject.Append(nil, name)) })
 	}

@@ -109,7 +109,7 @@ func (s *groupSender) flush(mayWait bool) {
 func (s *groupSender) send() {
 	defer s.router.burst.Flush()
 	defer func() { clear(s.router.matches) }()
-	if v := s.native.config.Group.View(); v.Index != s.index && v.Graph.HasGroup(s.topic, s.group) {
+	if v := s.native.config.Cluster.View(); v.Index != s.index && v.Graph.HasGroup(s.topic, s.group) {
 		s.index = v.Index
 		s.prefetch = v.Graph.Prefetch(s.topic, s.group)
 	}

@@ -68,7 +68,7 @@ func startGroupClusterWithMemory(t *testing.T, nodes int, retry time.Duration, m
 		}
 		t.Cleanup(budget.Close)
 		n.queues = budget
-		n.hub = delivery.New(delivery.Config{Group: g, Opener: n, Budget: budget, Record: c.record,
+		n.hub = delivery.New(delivery.Config{Cluster: g, Opener: n, Budget: budget, Record: c.record,
 			Ping:    func(context.Context, []byte) *delivery.Failure { panic("a group has no proxy") },
 			Workers: func(topic, group string) int { return n.Workers(topic, group) }})
 		n.Native = c.start(fmt.Sprint("n", i), n.stalls.configure, func(config *Config) { config.Hub = n.hub })

@@ -307,7 +307,7 @@ func (n *Native) Workers(topic, group string) (count int) {
 // mayMissEvents reports whether this node has a subscriber that is neither a worker nor an inbox. A requester notices
 // a missing reply itself. n.mu must be held.
 func (n *Native) mayMissEvents() bool {
-	g := n.config.Group.View().Graph
+	g := n.config.Cluster.View().Graph
 	for c := range n.clients {
 		for _, s := range c.subs {
 			topic, literal := subject.TopicName([]byte(s.Pattern))

@@ -157,7 +157,7 @@ func (c *Client) awaits(g *guard, private []byte) bool {
 
 func (n *Native) namesTopic(name []byte) bool {
 	topic, ok := subject.TopicName(name)
-	return ok && n.config.Group.View().Graph.ID(topic) != 0
+	return ok && n.config.Cluster.View().Graph.ID(topic) != 0
 }
 
 // awaitsReplies reports whether s is within one inbox or under a custom inbox prefix, unlike an observer of everything.

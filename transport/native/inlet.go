@@ -52,7 +52,7 @@ func (n *Native) Run(ctx context.Context) error {
 	defer wg.Wait()
 	pruned := time.Now()
 	for {
-		state := n.config.Group.Changed()
+		state := n.config.Cluster.Changed()
 		n.mu.Lock()
 		n.reconcile(ctx, &wg)
 		changed := n.changed
@@ -81,12 +81,12 @@ func (n *Native) addInlets() {
 	if !n.needsInlets() {
 		return
 	}
-	for _, m := range n.config.Group.View().Members {
+	for _, m := range n.config.Cluster.View().Members {
 		if m.ID == n.config.Node || n.inlets[m.ID] != nil {
 			continue
 		}
 		in := &inlet{node: m.ID, retry: wake.NewSignal(), paused: wake.NewSignal()}
-		in.failing = !n.config.Group.Alive(m.ID)
+		in.failing = !n.config.Cluster.Alive(m.ID)
 		n.inlets[m.ID] = in
 		n.notifyChanged()
 	}
@@ -96,7 +96,7 @@ func (n *Native) addInlets() {
 func (n *Native) reconcile(ctx context.Context, wg *sync.WaitGroup) {
 	n.notifyDestroyed()
 
-	v := n.config.Group.View()
+	v := n.config.Cluster.View()
 	n.followCluster(v)
 	n.followMembers(v)
 	n.addInlets()
@@ -130,7 +130,7 @@ const pruneInterval = 10 * time.Second
 func (n *Native) pruneTallies() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	g := n.config.Group.View().Graph
+	g := n.config.Cluster.View().Graph
 	for c := range n.clients {
 		c.queue.forgetDestroyed(g)
 	}
@@ -151,7 +151,7 @@ func (n *Native) retryNow(node string) {
 
 // notifyDestroyed notifies subscribers, once, of each of their topics that was destroyed. n.mu must be held.
 func (n *Native) notifyDestroyed() {
-	g := n.config.Group.View().Graph
+	g := n.config.Cluster.View().Graph
 	for s := range n.local {
 		for id, name := range s.names {
 			if g.ByID(id) == nil && !s.gone[id] {
@@ -206,7 +206,7 @@ func (n *Native) streamLost(in *inlet, err error) {
 		in.lostSince = time.Now()
 	}
 	in.lost = err
-	if !n.config.Group.Alive(in.node) {
+	if !n.config.Cluster.Alive(in.node) {
 		in.lost = nil
 	}
 	in.acked, in.failing, in.unsentPatterns, in.unsentPauses = 0, true, nil, nil

@@ -38,8 +38,8 @@ import (
 	"floe/transport/delivery"
 )
 
-// Group is the part of the cluster that this package needs. *cluster.Node implements it.
-type Group interface {
+// Cluster is the part of the cluster that this package needs. *cluster.Node implements it.
+type Cluster interface {
 	View() *fsm.View
 	Changed() <-chan struct{}
 	Read(ctx context.Context) (*fsm.View, error)
@@ -64,12 +64,12 @@ type Stream interface {
 	TakesAtOnce(bytes int) bool
 }
 
-// Config configures a [Native]. Node, Group, Hub and Open are required.
+// Config configures a [Native]. Node, Cluster, Hub and Open are required.
 type Config struct {
 	// Node is this node's id.
 	Node string
-	// Group is the replicated state.
-	Group Group
+	// Cluster is the replicated state.
+	Cluster Cluster
 	// Hub receives the published events.
 	Hub Hub
 	// Open opens a stream to another node, which passes its end to [Native.Serve].
@@ -108,7 +108,7 @@ type Native struct {
 
 	mu         sync.Mutex
 	limits     delivery.Limits
-	cluster    string // the id of the cluster to which the inlets belong
+	clusterID  string // the id of the cluster to which the inlets belong
 	local      map[*Subscriber]struct{}
 	outlets    map[*outlet]struct{}
 	lastOutlet uint64 // see outlet.serial
@@ -212,7 +212,7 @@ func (n *Native) Interest(id topics.ID) (here int, nodes []string) {
 	for _, o := range w.remote[id] {
 		nodes = append(nodes, o.node)
 	}
-	if t := n.config.Group.View().Graph.ByID(id); t != nil {
+	if t := n.config.Cluster.View().Graph.ByID(id); t != nil {
 		for _, s := range n.subjects.Match(nil, subject.Append(nil, t.Name)) {
 			if s.outlet == nil {
 				here += int(s.weight.Load())
@@ -242,7 +242,7 @@ func (n *Native) pushLocal(w *interest, id topics.ID, ev *delivery.Event) {
 }
 
 // Publish publishes one event on a topic. It returns *fsm.Refusal if the topic does not exist, after confirming that
-// with the leader. Other errors are *TooLarge, *Invalid and those of Group.Read.
+// with the leader. Other errors are *TooLarge, *Invalid and those of Cluster.Read.
 func (n *Native) Publish(ctx context.Context, topic string, m Message) error {
 	ev, err := n.newEvent(m)
 	if err != nil {
@@ -250,7 +250,7 @@ func (n *Native) Publish(ctx context.Context, topic string, m Message) error {
 	}
 	t := n.config.Hub.Topic(topic)
 	if t == nil {
-		if _, err := n.config.Group.Read(ctx); err != nil {
+		if _, err := n.config.Cluster.Read(ctx); err != nil {
 			return err
 		}
 		t = n.config.Hub.Topic(topic)
@@ -278,7 +278,7 @@ func (n *Native) Redeliver(ctx context.Context, topic string, to delivery.Recipi
 			return err
 		}
 	}
-	if _, err := n.config.Group.Read(ctx); err != nil {
+	if _, err := n.config.Cluster.Read(ctx); err != nil {
 		return err
 	}
 	t := n.config.Hub.Topic(topic)

@@ -238,7 +238,7 @@ func TestFullQueueDropsOldestAndReportsCount(t *testing.T) {
 		}
 		want := delivery.Counts{Offered: 30, Delivered: 11, Queued: 2}
 		want.Dropped[delivery.QueueFull] = 17
-		if got := n.ByTopic()[n.config.Group.View().Graph.Topic("A").ID]; got != want {
+		if got := n.ByTopic()[n.config.Cluster.View().Graph.Topic("A").ID]; got != want {
 			t.Errorf("topic counts = %+v, want %+v", got, want)
 		}
 	})

@@ -175,7 +175,7 @@ func TestBacklogOfParcelsStaysWithinTheBudget(t *testing.T) {
 			defer budget.Close()
 			subjects := []string{"a", "b", "c"}
 			g := newGroup(t, "a", "b", "c", "d")
-			n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g, Opener: noIceOpener{}, Budget: budget})})
+			n := New(Config{Cluster: g, Hub: delivery.New(delivery.Config{Cluster: g, Opener: noIceOpener{}, Budget: budget})})
 			from, to := connect(t, n), connect(t, n, "*")
 			var want []string
 			for payloads := range slices.Chunk(numbers(sent, "%0200d"), 300) {
@@ -387,7 +387,7 @@ func TestPublisherWaitsForTheSpoolOfAnotherNodesParcels(t *testing.T) {
 			}
 			defer budget.Close()
 			g := newGroup(t)
-			n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g, Opener: noIceOpener{}, Budget: budget})})
+			n := New(Config{Cluster: g, Hub: delivery.New(delivery.Config{Cluster: g, Opener: noIceOpener{}, Budget: budget})})
 			s, _ := unreadNode(n, false)
 			defer s.outlet.queue.close()
 			from, payloads := connect(t, n), numbers(10, "%0500d")

@@ -14,7 +14,7 @@ func TestRedeliverTakesTheLargestNATSMessageButKeepsALimit(t *testing.T) {
 	for _, headers := range []int{0, 1000} {
 		virtual.Test(t, func(t *testing.T) {
 			n := startGroupCluster(t, 1, 0).nodes[0]
-			to := delivery.Recipient{Identity: n.config.Group.View().Graph.Topic("orders").Subscriptions[0].Identity}
+			to := delivery.Recipient{Identity: n.config.Cluster.View().Graph.Topic("orders").Subscriptions[0].Identity}
 			m := Message{Context: map[string]string{"floe.id": strings.Repeat("1", 40)}}
 			room := n.config.MessageSizeMax
 			for i := range headers {

@@ -198,7 +198,7 @@ func (n *Native) Problems() (problems []string) {
 	defer n.mu.Unlock()
 	for _, in := range n.inlets {
 		since, cause := in.trouble()
-		if cause != nil && time.Since(since) >= reportAfter && n.config.Group.Alive(in.node) {
+		if cause != nil && time.Since(since) >= reportAfter && n.config.Cluster.Alive(in.node) {
 			problems = append(problems, fmt.Sprintf("%s of node %s: %v", LostStream(in.node), n.config.Node, cause))
 		}
 	}

@@ -31,7 +31,7 @@ type Line struct {
 
 // Subscribe subscribes to topics. It returns once every reachable node has acknowledged the subscription, so that all
 // events published afterwards arrive. It returns *fsm.Refusal if a topic does not exist; other errors come from
-// Group.Read or ctx. The caller must close the subscriber.
+// Cluster.Read or ctx. The caller must close the subscriber.
 func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, error) {
 	ids, err := n.resolve(ctx, names)
 	if err != nil {
@@ -61,11 +61,11 @@ func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, er
 
 // resolve returns the topics' names by id. Before it reports a topic as missing, it confirms that with the leader.
 func (n *Native) resolve(ctx context.Context, names []string) (map[topics.ID]string, error) {
-	ids, missing := find(n.config.Group.View(), names)
+	ids, missing := find(n.config.Cluster.View(), names)
 	if missing == nil {
 		return ids, nil
 	}
-	v, err := n.config.Group.Read(ctx)
+	v, err := n.config.Cluster.Read(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -75,7 +75,7 @@ func (s *Subscriber) Usage() clients.Usage { return s.queue.usage(s.native.budge
 
 // Subscriptions returns the subscriber's topics that still exist.
 func (s *Subscriber) Subscriptions() (all []clients.Subscription) {
-	g := s.native.config.Group.View().Graph
+	g := s.native.config.Cluster.View().Graph
 	for id, name := range s.names {
 		if g.ByID(id) != nil {
 			all = append(all, clients.Subscription{Pattern: string(subject.Append(nil, name)), ByName: true})

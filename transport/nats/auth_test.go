@@ -33,7 +33,7 @@ func TestGrantAppliesToTheOperationsThatFollowIt(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var reported atomic.Int32
 		n := startWith(t, Config{Denied: func(string, error) { reported.Add(1) }})
-		n.server.authorizer.Group = unnotified{n}
+		n.server.authorizer.Cluster = unnotified{n}
 		c := n.connect("")
 		c.talk("SUB a 1|PUB a 0||PING|", "MSG a 1 0||PONG|")
 		virtual.Wait()

@@ -91,10 +91,10 @@ func startCluster(t *testing.T) *testCluster {
 			n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 		}
 		n.do(fsm.SetMember{Member: fsm.Member{ID: id, Supports: fsm.ProgramVersion}})
-		e := native.New(native.Config{Node: id, Group: c, Hub: delivery.New(delivery.Config{Group: c}), Open: open})
+		e := native.New(native.Config{Node: id, Cluster: c, Hub: delivery.New(delivery.Config{Cluster: c}), Open: open})
 		events[id] = e
 		running.Go(func() { _ = e.Run(t.Context()) })
-		n.serve(Config{Node: id, Group: c, Native: e})
+		n.serve(Config{Node: id, Cluster: c, Native: e})
 	}
 	return c
 }

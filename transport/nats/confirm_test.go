@@ -34,9 +34,9 @@ func TestPongAcknowledgesOnlyStoredMessagesOfDurableTopics(t *testing.T) {
 			fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}}}})
 		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 64 << 10})
 		defer budget.Close()
-		hub := delivery.New(delivery.Config{Group: n, Opener: stalledSenders{}, Budget: budget})
+		hub := delivery.New(delivery.Config{Cluster: n, Opener: stalledSenders{}, Budget: budget})
 		var removed atomic.Bool
-		n.serve(Config{Node: "n1", Group: n, Native: native.New(native.Config{Node: "n1", Group: n, Hub: hub}), Removed: removed.Load})
+		n.serve(Config{Node: "n1", Cluster: n, Native: native.New(native.Config{Node: "n1", Cluster: n, Hub: hub}), Removed: removed.Load})
 
 		first := n.connect("")
 		first.talk("PUB a 1|x|PING|PUB a 1|y|PING|SUB b 1|PUB b 1|z|", "PONG|PONG|MSG b 1 1|z|")

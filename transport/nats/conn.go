@@ -93,7 +93,7 @@ func newConn(s *Server, id uint64, tcp, nc net.Conn, name string) *conn {
 // serve reads and executes operations until the connection closes.
 func (c *conn) serve() {
 	first := pingInterval
-	if c.server.authRequired(c.server.config.Group.View()) {
+	if c.server.authRequired(c.server.config.Cluster.View()) {
 		first = connectTimeout
 	}
 	c.mu.Lock()
@@ -203,7 +203,7 @@ func (c *conn) keepAlive() {
 	c.schedule(&c.ping, pingInterval, c.keepAlive)
 	c.mu.Unlock()
 	switch {
-	case !admitted && c.server.authRequired(c.server.config.Group.View()):
+	case !admitted && c.server.authRequired(c.server.config.Cluster.View()):
 		c.fail(errAuthTimeout)
 	case c.pings.Add(1) > maxPings:
 		c.fail(errStale)

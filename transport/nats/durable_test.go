@@ -52,8 +52,8 @@ func startDurable(t *testing.T, spoolBytes int64) *durableNode {
 	n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: n.spool, SpoolBytes: spoolBytes})
 	t.Cleanup(budget.Close)
-	n.hub = delivery.New(delivery.Config{Group: n, Opener: n, Budget: budget})
-	n.native = native.New(native.Config{Node: "n1", Group: n, Hub: n.hub})
+	n.hub = delivery.New(delivery.Config{Cluster: n, Opener: n, Budget: budget})
+	n.native = native.New(native.Config{Node: "n1", Cluster: n, Hub: n.hub})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { n.hub.Run(ctx) })
@@ -61,7 +61,7 @@ func startDurable(t *testing.T, spoolBytes int64) *durableNode {
 		cancel()
 		running.Wait()
 	})
-	n.serve(Config{Node: "n1", Group: n, Native: n.native, Removed: n.removed.Load,
+	n.serve(Config{Node: "n1", Cluster: n, Native: n.native, Removed: n.removed.Load,
 		RoomElsewhere: func(context.Context) bool { return !n.othersAreFull.Load() }})
 	return n
 }

@@ -112,8 +112,8 @@ func serveWithGrants(b *testing.B, grants int) (address string) {
 		}
 	}
 	log := hclog.NewNullLogger()
-	s := New(Config{Node: "n1", Group: g, MaxPayload: 1 << 20, SendTimeout: time.Minute, Log: log, Audit: log,
-		Native: native.New(native.Config{Node: "n1", Group: g, Hub: delivery.New(delivery.Config{Group: g})})})
+	s := New(Config{Node: "n1", Cluster: g, MaxPayload: 1 << 20, SendTimeout: time.Minute, Log: log, Audit: log,
+		Native: native.New(native.Config{Node: "n1", Cluster: g, Hub: delivery.New(delivery.Config{Cluster: g})})})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)

@@ -36,7 +36,7 @@ type info struct {
 }
 
 func (s *Server) infoLine(client uint64, nc net.Conn) string {
-	v := s.config.Group.View()
+	v := s.config.Cluster.View()
 	host, portText, _ := net.SplitHostPort(cmp.Or(s.config.Published, nc.LocalAddr().String()))
 	port, _ := strconv.ParseUint(portText, 10, 16)
 	remote, _ := netip.ParseAddrPort(nc.RemoteAddr().String())

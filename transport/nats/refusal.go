@@ -107,8 +107,8 @@ func withheldNotice(sub clients.Subscription) string {
 func (s *Server) watchGroups() {
 	var checked topics.Digest
 	for s.stopping.Err() == nil {
-		changed := s.config.Group.Changed()
-		graph := s.config.Group.View().Graph.Digest()
+		changed := s.config.Cluster.Changed()
+		graph := s.config.Cluster.View().Graph.Digest()
 		if graph == checked {
 			wake.On(s.stopping, changed)
 			continue

@@ -52,8 +52,8 @@ const (
 // Config configures a [Server]. TLS, Standing and the fields after it are optional.
 type Config struct {
 	Node string
-	// Group is the local replica of the cluster's state.
-	Group interface {
+	// Cluster is the local replica of the cluster's state.
+	Cluster interface {
 		View() *fsm.View
 		Changed() <-chan struct{}
 	}
@@ -108,7 +108,7 @@ func New(config Config) *Server {
 	}
 	config.Standing = cmp.Or[standing.Source](config.Standing, standing.Fixed{})
 	s := &Server{config: config, refusals: make(chan struct{}, maxRefusals), conns: map[*conn]chan struct{}{}}
-	s.authorizer = &auth.Authorizer{Group: config.Group, Certificates: config.Certificates, TLS: config.TLS != nil}
+	s.authorizer = &auth.Authorizer{Cluster: config.Cluster, Certificates: config.Certificates, TLS: config.TLS != nil}
 	limit := cmp.Or(config.MaxConnections, DefaultMaxConnections)
 	s.gate = listen.NewGate(limit, cmp.Or(config.MaxPerAddress, limit), config.Log)
 	s.gate.Refuse = s.refuse
@@ -239,8 +239,8 @@ func (s *Server) open() map[*conn]chan struct{} {
 func (s *Server) watchState() {
 	var urls []string
 	for s.stopping.Err() == nil {
-		changed := s.config.Group.Changed()
-		v := s.config.Group.View()
+		changed := s.config.Cluster.Changed()
+		v := s.config.Cluster.View()
 		if now := s.connectURLs(v); !slices.Equal(now, urls) {
 			urls = now
 			for c := range s.open() {

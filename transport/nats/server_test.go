@@ -50,9 +50,9 @@ func start(t *testing.T, sendTimeout time.Duration) *node {
 func startWith(t *testing.T, config Config) *node {
 	n := &node{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t}
 	n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
-	config.Node, config.Group = "n1", n
-	n.hub = delivery.New(delivery.Config{Group: n})
-	config.Native = native.New(native.Config{Node: "n1", Group: n, Hub: n.hub})
+	config.Node, config.Cluster = "n1", n
+	n.hub = delivery.New(delivery.Config{Cluster: n})
+	config.Native = native.New(native.Config{Node: "n1", Cluster: n, Hub: n.hub})
 	n.serve(config)
 	return n
 }

@@ -35,8 +35,8 @@ func testScenarioSurvivesLeaderFailure(t *testing.T) {
 	appmgr, url := newManager(t, "[]")
 	servers := map[*clustertest.Node]*testServer{}
 	for _, n := range c.Nodes {
-		servers[n] = serve(t, nbi.Config{Group: n, CommitWithin: deadline,
-			XApps: nbi.NewSources(nbi.SourcesConfig{Group: n, URLs: nbi.URLs{XApps: url}, Client: client(t)})})
+		servers[n] = serve(t, nbi.Config{Cluster: n, CommitWithin: deadline,
+			XApps: nbi.NewSources(nbi.SourcesConfig{Cluster: n, URLs: nbi.URLs{XApps: url}, Client: client(t)})})
 	}
 	turn := 0
 	var last *clustertest.Node

@@ -14,8 +14,8 @@ import (
 	"floe/transport/standing"
 )
 
-// Group is the part of the cluster that this adapter needs. *cluster.Node implements it.
-type Group interface {
+// Cluster is the part of the cluster that this adapter needs. *cluster.Node implements it.
+type Cluster interface {
 	// View returns the local replica's current state.
 	View() *fsm.View
 	// Changed returns a channel that is closed at the next change. Call it before View, so as not to miss one.
@@ -26,8 +26,8 @@ type Group interface {
 
 // Config configures a [Server].
 type Config struct {
-	// Group is required.
-	Group Group
+	// Cluster is required.
+	Cluster Cluster
 	// Ready returns nil once the node has caught up with a leader, and otherwise the reason. If Ready is nil, the node
 	// is always ready.
 	Ready func() error
@@ -94,9 +94,9 @@ type URLs struct {
 
 // SourcesConfig configures which managers [Sources] polls, and how often.
 type SourcesConfig struct {
-	// Group is required.
-	Group Group
-	URLs  URLs
+	// Cluster is required.
+	Cluster Cluster
+	URLs    URLs
 	// Leads reports whether this node is the leader; only the leader polls. If it is nil, the node always polls.
 	Leads func() bool
 	// LeaderChanged returns a channel that is closed when the result of Leads may have changed. It is called before

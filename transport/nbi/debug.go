@@ -32,7 +32,7 @@ type e2tInfo struct {
 
 // debugInfo serves the route table and the inventory from which it is derived.
 func (s *Server) debugInfo(w http.ResponseWriter, _ *http.Request) error {
-	v := s.config.Group.View()
+	v := s.config.Cluster.View()
 	f := v.Routes.Facts
 	configs := routeConfigs{XApps: f.XApps(), E2Ts: map[string]e2tInfo{}, MeidMap: []string{}, Pcs: f.Config().Components}
 	for _, t := range f.E2Ts() {

@@ -69,7 +69,7 @@ func (f *follower) poll(ctx context.Context) (again bool, err error) {
 		return true, fetchErr
 	}
 	// In standby the calls go to rtmgr, so floe depends on the lists.
-	return f.tracker.Differs() || f.config.Group.View().Distribution.Standby, errors.Join(fetchErr, err)
+	return f.tracker.Differs() || f.config.Cluster.View().Distribution.Standby, errors.Join(fetchErr, err)
 }
 
 // recheck implements source.recheck: it restores the routes of applications that have returned.
@@ -95,7 +95,7 @@ func (f *follower) forget() {
 
 // has reports whether the part has an exception with a matching state.
 func (f *follower) has(matches func(derive.ItemState) bool) bool {
-	return slices.ContainsFunc(f.config.Group.View().Routes.Facts.Exceptions(), func(e derive.Exception) bool {
+	return slices.ContainsFunc(f.config.Cluster.View().Routes.Facts.Exceptions(), func(e derive.Exception) bool {
 		return e.Item.Kind.Part() == f.part && matches(e.State)
 	})
 }
@@ -122,7 +122,7 @@ func (f *follower) fetch(ctx context.Context) (response, error) {
 
 // step applies the rule to the current inventory, and commits the result if it differs.
 func (f *follower) step(ctx context.Context, r response, reach map[string]inventory.Reach) error {
-	v := f.config.Group.View()
+	v := f.config.Cluster.View()
 	facts := v.Routes.Facts
 	before := itemsOf(facts, f.part)
 	after := f.tracker.Step(inventory.Round{
@@ -139,7 +139,7 @@ func (f *follower) step(ctx context.Context, r response, reach map[string]invent
 	if next, err := facts.Apply(c); err != nil || next == facts {
 		return err
 	}
-	if _, err := f.config.Group.Propose(ctx, fsm.ChangeFacts{Changes: []derive.Change{c}}, f.manager); err != nil {
+	if _, err := f.config.Cluster.Propose(ctx, fsm.ChangeFacts{Changes: []derive.Change{c}}, f.manager); err != nil {
 		return err
 	}
 	f.logTransitions(before, after)
@@ -157,7 +157,7 @@ func (s *Sources) PullXApps(ctx context.Context) error {
 	for {
 		// Any node may pull, and its replica must be current for the comparison.
 		f := s.appmgr()
-		if _, err := s.config.Group.Propose(ctx, fsm.Barrier{}, f.manager); err != nil {
+		if _, err := s.config.Cluster.Propose(ctx, fsm.Barrier{}, f.manager); err != nil {
 			return err
 		}
 		r, err := f.fetch(ctx)
@@ -171,7 +171,7 @@ func (s *Sources) PullXApps(ctx context.Context) error {
 }
 
 func (f *follower) probeSuspects(ctx context.Context, polling bool) map[string]inventory.Reach {
-	suspects := f.tracker.Suspects(itemsOf(f.config.Group.View().Routes.Facts, f.part), polling)
+	suspects := f.tracker.Suspects(itemsOf(f.config.Cluster.View().Routes.Facts, f.part), polling)
 	return probe(ctx, f.config.Reachable, suspects, f.config.Timeout/2)
 }
 

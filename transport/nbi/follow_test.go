@@ -20,7 +20,7 @@ import (
 // follow replaces floe by one that only polls e2mgr, with c's other settings.
 func (p *platform) follow(c nbi.SourcesConfig) {
 	p.stopFloe()
-	c.Group, c.Client, c.URLs = p.g, &http.Client{Transport: p}, nbi.URLs{E2Ts: "http://e2mgr"}
+	c.Cluster, c.Client, c.URLs = p.g, &http.Client{Transport: p}, nbi.URLs{E2Ts: "http://e2mgr"}
 	p.sources = nbi.NewSources(c)
 	ctx, cancel := context.WithCancel(p.t.Context())
 	var running sync.WaitGroup

@@ -34,7 +34,7 @@ func FuzzBodies(f *testing.F) {
 		r := httptest.NewRequest(c.method, "/ric/v1"+c.path, strings.NewReader(body))
 		r.Header.Set("Content-Type", "application/json")
 		w := httptest.NewRecorder()
-		nbi.New(nbi.Config{Group: g}).Handler().ServeHTTP(w, r)
+		nbi.New(nbi.Config{Cluster: g}).Handler().ServeHTTP(w, r)
 		switch w.Code {
 		case http.StatusOK, http.StatusCreated, http.StatusNoContent, http.StatusBadRequest, http.StatusUnprocessableEntity:
 		default:

@@ -25,7 +25,7 @@ func TestStatusCodesAndErrorTexts(t *testing.T) { memnet.Test(t, testStatusCodes
 
 func testStatusCodesAndErrorTexts(t *testing.T) {
 	g := newGroup(t)
-	f := serve(t, nbi.Config{Group: g})
+	f := serve(t, nbi.Config{Cluster: g})
 	sub, e2t := "/handles/xapp-subscription-handle", "/handles/e2t"
 	for _, c := range []struct {
 		method, path, body string
@@ -99,7 +99,7 @@ func testStatusCodesAndErrorTexts(t *testing.T) {
 func TestContentType(t *testing.T) { memnet.Test(t, testContentType) }
 
 func testContentType(t *testing.T) {
-	f := serve(t, nbi.Config{Group: newGroup(t)})
+	f := serve(t, nbi.Config{Cluster: newGroup(t)})
 	for kind, want := range map[string]int{"": 415, "text/plain": 415, "application/jsonx": 415, "application/json; charset=utf-8": 201, "Application/JSON": 201} {
 		if a := f.do("POST", "/handles/e2t", `{"E2TAddress":"e:1"}`, "Content-Type", kind); a.code != want {
 			t.Errorf("%q: %d, want %d", kind, a.code, want)
@@ -111,7 +111,7 @@ func TestOversizedBodyGets413(t *testing.T) { memnet.Test(t, testOversizedBodyGe
 
 func testOversizedBodyGets413(t *testing.T) {
 	var out syncbuf.Buffer
-	f := serve(t, nbi.Config{Group: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
+	f := serve(t, nbi.Config{Cluster: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 	body := `{"E2TAddress":"e:1","x":"` + strings.Repeat("x", 16<<20) + `"}`
 	f.want(413, "POST", "/handles/e2t", body)
 	if got := f.server.Stats().BadInput; got != 1 || !strings.Contains(out.String(), "call refused, it is over a limit") {
@@ -123,7 +123,7 @@ func testOversizedBodyGets413(t *testing.T) {
 func TestSuccessResponsesHaveNoBody(t *testing.T) { memnet.Test(t, testSuccessResponsesHaveNoBody) }
 
 func testSuccessResponsesHaveNoBody(t *testing.T) {
-	f := serve(t, nbi.Config{Group: newGroup(t)})
+	f := serve(t, nbi.Config{Cluster: newGroup(t)})
 	for _, a := range []answer{
 		f.want(201, "POST", "/handles/xapp-subscription-handle", `{"address":"a","port":1,"subscription_id":1}`),
 		f.want(200, "DELETE", "/handles/xapp-subscription-handle", `{"address":"a","port":1,"subscription_id":1}`),
@@ -140,7 +140,7 @@ func TestFailedCommitGets503(t *testing.T) { memnet.Test(t, testFailedCommitGets
 
 func testFailedCommitGets503(t *testing.T) {
 	g := newGroup(t)
-	f := serve(t, nbi.Config{Group: g, Ready: func() error { return errors.New("no leader") }, CommitWithin: 50 * time.Millisecond})
+	f := serve(t, nbi.Config{Cluster: g, Ready: func() error { return errors.New("no leader") }, CommitWithin: 50 * time.Millisecond})
 	g.Fail(errors.New("no quorum: 1 of 3 voters reachable"))
 	a := f.want(503, "POST", "/handles/e2t", `{"E2TAddress":"e:1"}`)
 	if !strings.Contains(a.body, "1 of 3 voters reachable") {
@@ -170,7 +170,7 @@ func testFailedCommitGets503(t *testing.T) {
 func TestReadyNodeReportsHealthy(t *testing.T) { memnet.Test(t, testReadyNodeReportsHealthy) }
 
 func testReadyNodeReportsHealthy(t *testing.T) {
-	f := serve(t, nbi.Config{Group: newGroup(t)})
+	f := serve(t, nbi.Config{Cluster: newGroup(t)})
 	if a := f.want(200, "GET", "/health", ""); a.body != `{"status":"healthy"}`+"\n" {
 		t.Error(a.body)
 	}
@@ -182,7 +182,7 @@ func TestHangingCommitTimesOut(t *testing.T) { memnet.Test(t, testHangingCommitT
 
 func testHangingCommitTimesOut(t *testing.T) {
 	g := &hangingGroup{newGroup(t)}
-	f := serve(t, nbi.Config{Group: g, CommitWithin: 50 * time.Millisecond})
+	f := serve(t, nbi.Config{Cluster: g, CommitWithin: 50 * time.Millisecond})
 	if a := f.want(503, "PUT", "/handles/xapp-subscription-handle/1", `[{"address":"a","port":1}]`); !strings.Contains(a.body, "not committed in time, the outcome is unknown") {
 		t.Error(a.body)
 	}
@@ -194,7 +194,7 @@ func TestLargeBodiesDoNotHoldUpSmallOnes(t *testing.T) {
 }
 
 func testLargeBodiesDoNotHoldUpSmallOnes(t *testing.T) {
-	f := serve(t, nbi.Config{Group: newGroup(t), CommitWithin: 2 * time.Second}) // long enough for the small request
+	f := serve(t, nbi.Config{Cluster: newGroup(t), CommitWithin: 2 * time.Second}) // long enough for the small request
 	large := `{"E2TAddress":"e:1","x":"` + strings.Repeat("x", 1<<20) + `"}`
 	var writers []*io.PipeWriter
 	done := make(chan int, 8)
@@ -253,7 +253,7 @@ func TestReadEndpointsReflectState(t *testing.T) { memnet.Test(t, testReadEndpoi
 
 func testReadEndpointsReflectState(t *testing.T) {
 	g := newGroup(t)
-	f := serve(t, nbi.Config{Group: g})
+	f := serve(t, nbi.Config{Cluster: g})
 	g.facts(t, derive.Change{Kind: derive.Subscribe, SubID: 7, Endpoint: "a:1"}, derive.Change{Kind: derive.Associate, E2T: "e:1", RANs: []string{"g/1"}})
 	a := f.want(200, "GET", "/routes", "")
 	var got struct {
@@ -302,7 +302,7 @@ func TestWaitUntilApplied(t *testing.T) { memnet.Test(t, testWaitUntilApplied) }
 
 func testWaitUntilApplied(t *testing.T) {
 	g := newGroup(t)
-	f := serve(t, nbi.Config{Group: g})
+	f := serve(t, nbi.Config{Cluster: g})
 	wait := "/handles/e2t?wait=applied"
 	type result struct {
 		Version uint64
@@ -361,7 +361,7 @@ func TestWaitOmitsOnlyAnUnreachableReplicaWhoseSiblingHasTheChange(t *testing.T)
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			g := newGroup(t)
-			f := serve(t, nbi.Config{Group: g, Unreachable: func(context.Context) []string { return c.unreachable }})
+			f := serve(t, nbi.Config{Cluster: g, Unreachable: func(context.Context) []string { return c.unreachable }})
 			g.must(t, fsm.RegisterApp{Name: sibling, Node: "n1"}, fsm.RegisterApp{Name: replica, Node: "n1"})
 			for _, name := range c.unreachable {
 				g.must(t, fsm.RegisterApp{Name: name, Node: "n1"})
@@ -389,7 +389,7 @@ func TestShutdownInterruptsWaitApplied(t *testing.T) {
 
 func testShutdownInterruptsWaitApplied(t *testing.T) {
 	g := newGroup(t)
-	f := serve(t, nbi.Config{Group: g})
+	f := serve(t, nbi.Config{Cluster: g})
 	g.must(t, fsm.RegisterApp{Name: "x:1", Node: "n1"})
 	done := make(chan answer, 1)
 	go func() {

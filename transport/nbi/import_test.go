@@ -95,7 +95,7 @@ func TestImportOfFloesDebugInfoReproducesTable(t *testing.T) {
 		t.Fatalf("the configuration file was not imported: %+v", facts.Config())
 	}
 	g := newGroup(t)
-	f := serve(t, nbi.Config{Group: g})
+	f := serve(t, nbi.Config{Cluster: g})
 	g.facts(t, derive.Change{Kind: derive.SetConfig, Config: new(facts.Config())})
 	f.want(201, "POST", "/handles/e2t", `{"E2TAddress":"e2t1:38000","ranNamelist":["r1","r2"]}`)
 	f.want(201, "POST", "/handles/xapp-subscription-handle", `{"address":"10.0.0.3","port":4560,"subscription_id":3}`)

@@ -235,7 +235,7 @@ func TestImportKeepsPollsFromRoutingWhatRtmgrHasDropped(t *testing.T) {
 func TestSubscriptionCallsWaitForTheE2TsButNotBeyond500ms(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g, awaited := newGroup(t), make(chan uint64, 1)
-		f := serve(t, nbi.Config{Group: g, AwaitE2Ts: func(ctx context.Context, v uint64) { <-ctx.Done(); awaited <- v }})
+		f := serve(t, nbi.Config{Cluster: g, AwaitE2Ts: func(ctx context.Context, v uint64) { <-ctx.Done(); awaited <- v }})
 		for _, c := range [][3]string{
 			{"POST", "", `{"address":"a","port":1,"subscription_id":1}`}, {"PUT", "/1", `[{"address":"b","port":1}]`},
 		} {

@@ -27,7 +27,7 @@ func TestConnectionsOverLimitAreRefused(t *testing.T) {
 
 func testConnectionsOverLimitAreRefused(t *testing.T) {
 	var out syncbuf.Buffer
-	f := serve(t, nbi.Config{Group: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
+	f := serve(t, nbi.Config{Cluster: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 	address := strings.TrimSuffix(strings.TrimPrefix(f.url, "http://"), "/ric/v1")
 	dial := func() net.Conn {
 		c := memnet.Dial(t, address)
@@ -83,7 +83,7 @@ func TestSlowOrOversizedRequestsAreRejected(t *testing.T) {
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			var out syncbuf.Buffer
-			s := nbi.New(nbi.Config{Group: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
+			s := nbi.New(nbi.Config{Cluster: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 			l := memnet.Listen(t)
 			served := make(chan error, 1)
 			go func() { served <- s.Serve(l) }()

@@ -97,7 +97,7 @@ func (s *Sources) Findings() (all finding.List) {
 		if len(s.notices.kept[f.manager]) == 0 && len(s.notices.missing[f.manager]) == 0 {
 			continue
 		}
-		current := itemsOf(s.config.Group.View().Routes.Facts, f.part) // a call may have settled some since the poll
+		current := itemsOf(s.config.Cluster.View().Routes.Facts, f.part) // a call may have settled some since the poll
 		kept := slices.DeleteFunc(slices.Clone(s.notices.kept[f.manager]), func(it derive.Item) bool {
 			return current[it].State != derive.Active && current[it].State != derive.Merged
 		})

@@ -84,10 +84,10 @@ func (p *platform) restartFloe() {
 		return up
 	}
 	p.sources = nbi.NewSources(nbi.SourcesConfig{
-		Group: p.g, Reachable: reachable, Expire: expireTime, Client: &http.Client{Transport: p},
+		Cluster: p.g, Reachable: reachable, Expire: expireTime, Client: &http.Client{Transport: p},
 		URLs: nbi.URLs{XApps: "http://appmgr", E2Ts: "http://e2mgr", Subscriptions: "http://submgr"},
 	})
-	p.handler = nbi.New(nbi.Config{Group: p.g, XApps: p.sources, Reachable: reachable, Hosts: []string{"*"}}).Handler()
+	p.handler = nbi.New(nbi.Config{Cluster: p.g, XApps: p.sources, Reachable: reachable, Hosts: []string{"*"}}).Handler()
 	ctx, cancel := context.WithCancel(p.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = p.sources.Run(ctx) })

@@ -54,7 +54,7 @@ type routeJSON struct {
 }
 
 func (s *Server) routes(w http.ResponseWriter, r *http.Request) error {
-	v := s.config.Group.View()
+	v := s.config.Cluster.View()
 	if notModified(w, r, v) {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (s *Server) routes(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) meid(w http.ResponseWriter, r *http.Request) error {
-	v := s.config.Group.View()
+	v := s.config.Cluster.View()
 	meid := r.PathValue("meid")
 	owner, ok := v.Routes.State().MEIDs.Owner(meid)
 	if !ok {
@@ -98,7 +98,7 @@ type client struct {
 
 // clients never responds with 304, because acknowledgements change the list without changing the table version.
 func (s *Server) clients(w http.ResponseWriter, _ *http.Request) error {
-	v := s.config.Group.View()
+	v := s.config.Cluster.View()
 	list := make([]client, len(v.Apps))
 	for i, a := range v.Apps {
 		list[i] = client{Name: a.Name, Control: a.Control, Node: a.Node, Version: a.Acked,

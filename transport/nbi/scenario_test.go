@@ -221,9 +221,9 @@ func testManagerCallsProduceExpectedRoutes(t *testing.T) {
 		g := newGroup(t)
 		g.facts(t, setConfig(t))
 		appmgr, url := newManager(t, "[]")
-		c := nbi.Config{Group: g}
+		c := nbi.Config{Cluster: g}
 		if asked {
-			c.XApps = nbi.NewSources(nbi.SourcesConfig{Group: g, URLs: nbi.URLs{XApps: url}, Client: client(t)})
+			c.XApps = nbi.NewSources(nbi.SourcesConfig{Cluster: g, URLs: nbi.URLs{XApps: url}, Client: client(t)})
 		}
 		f := serve(t, c)
 		runScenario(t, g.View, appmgr, func() *testServer { return f }, func(string) {})
@@ -247,7 +247,7 @@ func TestDebugInfo(t *testing.T) { memnet.Test(t, testDebugInfo) }
 func testDebugInfo(t *testing.T) {
 	g := newGroup(t)
 	g.facts(t, setConfig(t))
-	f := serve(t, nbi.Config{Group: g})
+	f := serve(t, nbi.Config{Cluster: g})
 	f.want(201, "POST", "/handles/e2t", `{"E2TAddress":"e2t1:38000","ranNamelist":["gnb1","gnb2"]}`)
 	f.want(200, "POST", "/handles/xapp-handle", announce("deployed", kpimon))
 	var got struct {

@@ -76,7 +76,7 @@ func (s *Sources) run(ctx context.Context, src source) {
 	failures, failingSince := 0, time.Time{}
 	for ctx.Err() == nil {
 		changed := s.config.LeaderChanged()
-		if !s.config.Leads() || s.config.Group.View().Distribution.Copy {
+		if !s.config.Leads() || s.config.Cluster.View().Distribution.Copy {
 			src.forget()
 			s.noteFailure(src.name, "")
 			failures = 0
@@ -141,8 +141,8 @@ func (s *Sources) delay(again bool, failures int) time.Duration {
 // logOmitted logs the omitted routes whenever that list changes, but at most once per polling interval.
 func (s *Sources) logOmitted(ctx context.Context) {
 	for logged := ""; ctx.Err() == nil; wake.After(ctx, time.Second) {
-		changed := s.config.Group.Changed()
-		text := brief.Join(s.config.Group.View().Routes.Facts.Omitted(), "; ")
+		changed := s.config.Cluster.Changed()
+		text := brief.Join(s.config.Cluster.View().Routes.Facts.Omitted(), "; ")
 		if text != logged && text != "" {
 			s.log.Warn("routes are left out", "routes", text)
 			wake.After(ctx, s.config.Every)

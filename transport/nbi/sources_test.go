@@ -17,8 +17,8 @@ import (
 )
 
 // startSources runs Sources with short intervals until the test ends.
-func startSources(t testing.TB, g nbi.Group, c nbi.SourcesConfig) *nbi.Sources {
-	c.Group = g
+func startSources(t testing.TB, g nbi.Cluster, c nbi.SourcesConfig) *nbi.Sources {
+	c.Cluster = g
 	c.Client = client(t)
 	if c.Every == 0 {
 		c.Every = 10 * time.Millisecond
@@ -244,7 +244,7 @@ func testNotificationAppliesIfListIsUnavailable(t *testing.T) {
 	g := newGroup(t)
 	appmgr, url := newManager(t, "")
 	appmgr.respondWith(http.StatusInternalServerError, "")
-	f := serve(t, nbi.Config{Group: g, XApps: nbi.NewSources(nbi.SourcesConfig{Group: g, URLs: nbi.URLs{XApps: url}, Client: client(t)})})
+	f := serve(t, nbi.Config{Cluster: g, XApps: nbi.NewSources(nbi.SourcesConfig{Cluster: g, URLs: nbi.URLs{XApps: url}, Client: client(t)})})
 	want := func(want ...string) {
 		t.Helper()
 		if got := names(g.View().Routes.Facts.XApps()); !slices.Equal(got, want) {

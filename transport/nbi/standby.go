@@ -23,8 +23,8 @@ type strayCall struct {
 // A manager would otherwise keep its connection to floe when the address is given back to rtmgr.
 func (s *Server) closeConnsInStandby(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := s.config.Group.Changed()
-		s.server.SetKeepAlivesEnabled(!s.config.Group.View().Distribution.Standby)
+		changed := s.config.Cluster.Changed()
+		s.server.SetKeepAlivesEnabled(!s.config.Cluster.View().Distribution.Standby)
 		wake.On(ctx, changed)
 	}
 }
@@ -34,7 +34,7 @@ func (s *Server) closeConnsInStandby(ctx context.Context) {
 func (s *Server) reportedInStandby(c call) call {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		err := c(w, r)
-		if d := s.config.Group.View().Distribution; err == nil && d.Standby {
+		if d := s.config.Cluster.View().Distribution; err == nil && d.Standby {
 			what := r.Method + " " + r.URL.Path + " from " + r.RemoteAddr
 			s.lastStray.Store(&strayCall{what, time.Now(), d.Switched})
 			s.conns.Warn("a call in standby reaches no application", "from", r.RemoteAddr, "method", r.Method, "path", r.URL.Path)
@@ -46,7 +46,7 @@ func (s *Server) reportedInStandby(c call) call {
 // Problems reports a recent call that this node accepted in standby.
 func (s *Server) Problems() []string {
 	last := s.lastStray.Load()
-	if last == nil || last.switched != s.config.Group.View().Distribution.Switched || time.Since(last.at) >= strayCallReport {
+	if last == nil || last.switched != s.config.Cluster.View().Distribution.Switched || time.Since(last.at) >= strayCallReport {
 		return nil
 	}
 	return []string{fmt.Sprintf("calls arrive in standby and reach no application, last %s at %s; "+

@@ -12,7 +12,7 @@ import (
 func TestStandbyKeepsNoConnectionAndReportsCalls(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t)
-		f := serve(t, nbi.Config{Group: g})
+		f := serve(t, nbi.Config{Cluster: g})
 		call := func() { f.want(201, "POST", "/handles/e2t", `{"E2TAddress":"e:1"}`) }
 		want := func(when string, conns, problems int) {
 			t.Helper()

@@ -49,7 +49,7 @@ func (s *Server) respond(w http.ResponseWriter, r *http.Request, status int, wai
 		return
 	}
 	s.good.Add(1)
-	setVersion(w, s.config.Group.View().TableVersion())
+	setVersion(w, s.config.Cluster.View().TableVersion())
 	w.WriteHeader(status)
 }
 
@@ -57,7 +57,7 @@ func (s *Server) respond(w http.ResponseWriter, r *http.Request, status int, wai
 // missing: the change is committed, and those applications get it when they are reachable.
 func (s *Server) respondJSON(w http.ResponseWriter, r *http.Request, status int, wait time.Duration, changed *int) {
 	s.good.Add(1)
-	a := applied{Version: s.config.Group.View().TableVersion(), Changed: changed}
+	a := applied{Version: s.config.Cluster.View().TableVersion(), Changed: changed}
 	if wait > 0 {
 		a.Missing = s.wait(r.Context(), a.Version, wait)
 		all := len(a.Missing) == 0
@@ -75,7 +75,7 @@ func (s *Server) wait(ctx context.Context, version uint64, within time.Duration)
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	for {
-		changed := s.config.Group.Changed()
+		changed := s.config.Cluster.Changed()
 		missing := s.behind(ctx, version)
 		if len(missing) == 0 {
 			return nil
@@ -93,7 +93,7 @@ func (s *Server) wait(ctx context.Context, version uint64, within time.Duration)
 // behind returns the applications that lack version, or nil if those are only replicas that have vanished. Each rolling
 // deployment leaves such a record until it expires.
 func (s *Server) behind(ctx context.Context, version uint64) []string {
-	v := s.config.Group.View()
+	v := s.config.Cluster.View()
 	hasVersion := func(a fsm.App) bool { return a.Acked >= version && (a.Acked > 0 || !a.Dialed) }
 
 	var names []string

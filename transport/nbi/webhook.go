@@ -45,11 +45,11 @@ func (s *Server) applyHook(r *http.Request, list []derive.XApp, removed bool) (e
 	pulled := s.tryPull(r.Context())
 	if !pulled && slices.ContainsFunc(list, func(x derive.XApp) bool { return x.Name == "" }) {
 		// Instances are looked up in the local replica, which must be current.
-		if _, err := s.config.Group.Propose(r.Context(), fsm.Barrier{}, "nbi "+r.RemoteAddr); err != nil {
+		if _, err := s.config.Cluster.Propose(r.Context(), fsm.Barrier{}, "nbi "+r.RemoteAddr); err != nil {
 			return err
 		}
 	}
-	facts := s.config.Group.View().Routes.Facts
+	facts := s.config.Cluster.View().Routes.Facts
 	var changes []derive.Change
 	if removed {
 		ctx, cancel := context.WithTimeout(r.Context(), s.config.CommitWithin/4)

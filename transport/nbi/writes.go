@@ -14,7 +14,7 @@ import (
 func (s *Server) commit(r *http.Request, list ...derive.Change) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.config.CommitWithin)
 	defer cancel()
-	return s.config.Group.Propose(ctx, fsm.ChangeFacts{Changes: list}, "nbi "+r.RemoteAddr)
+	return s.config.Cluster.Propose(ctx, fsm.ChangeFacts{Changes: list}, "nbi "+r.RemoteAddr)
 }
 
 // change commits the changes and responds with status.

@@ -31,9 +31,9 @@ func testRunningXAppsOutliveARestartOfAppmgr(t *testing.T) {
 	g := newGroup(t)
 	appmgr, url := newManager(t, "["+hw+","+kpimon+"]")
 	var stopped atomic.Bool
-	s := nbi.NewSources(nbi.SourcesConfig{Group: g, URLs: nbi.URLs{XApps: url}, Client: client(t),
+	s := nbi.NewSources(nbi.SourcesConfig{Cluster: g, URLs: nbi.URLs{XApps: url}, Client: client(t),
 		Reachable: func(context.Context, string) bool { return !stopped.Load() }})
-	f := serve(t, nbi.Config{Group: g, XApps: s, CommitWithin: deadline})
+	f := serve(t, nbi.Config{Cluster: g, XApps: s, CommitWithin: deadline})
 	pull := func(list string) string {
 		t.Helper()
 		appmgr.respondWith(200, list)
@@ -63,7 +63,7 @@ func TestWebHookWithoutXAppNameUpdatesSingleInstance(t *testing.T) {
 
 func testWebHookWithoutXAppNameUpdatesSingleInstance(t *testing.T) {
 	g := newGroup(t)
-	f := serve(t, nbi.Config{Group: g, CommitWithin: deadline})
+	f := serve(t, nbi.Config{Cluster: g, CommitWithin: deadline})
 	hook := func(event, xapp string) { f.want(200, "POST", "/handles/xapp-handle/", announce(event, xapp)) }
 	hook("deployed", `{"name":"x","instances":[{"name":"x-1","ip":"a","port":4560},{"name":"x-2","ip":"b","port":4560}]}`)
 	hook("deployed", bare("x-2", "c"))

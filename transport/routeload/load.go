@@ -25,20 +25,20 @@ const maxUnstaged = 1 << 20
 var errKeepsChanging = &fsm.Refusal{Kind: fsm.ErrNoLoad,
 	Detail: "other changes of routes or MEIDs kept interrupting this large load; pause them, and load it again"}
 
-// Group gives access to the replicated state. *cluster.Node implements it.
-type Group interface {
+// Cluster gives access to the replicated state. *cluster.Node implements it.
+type Cluster interface {
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 	Read(ctx context.Context) (*fsm.View, error)
 }
 
 // Loader loads routes into one cluster. It is safe for concurrent use. Large loads run one at a time.
 type Loader struct {
-	group Group
-	slot  chan struct{}
+	cluster Cluster
+	slot    chan struct{}
 }
 
 // New returns a loader.
-func New(group Group) *Loader { return &Loader{group: group, slot: make(chan struct{}, 1)} }
+func New(group Cluster) *Loader { return &Loader{cluster: group, slot: make(chan struct{}, 1)} }
 
 // Load applies an update atomically, if the condition holds. from identifies the requester for the history. Load
 // returns the errors of Propose and Read. A *fsm.Refusal of kind [fsm.ErrRoutesChanged] means that the condition does
@@ -50,7 +50,7 @@ func (l *Loader) Load(ctx context.Context, u routing.Update, c fsm.Condition, fr
 	blocks := fsm.RouteBlocks(u)
 	parts := fsm.RouteParts(blocks)
 	if len(parts) == 1 {
-		return l.group.Propose(ctx, fsm.ChangeRoutes{Blocks: parts[0], If: c}, from)
+		return l.cluster.Propose(ctx, fsm.ChangeRoutes{Blocks: parts[0], If: c}, from)
 	}
 	select {
 	case l.slot <- struct{}{}:
@@ -71,7 +71,7 @@ func (l *Loader) Load(ctx context.Context, u routing.Update, c fsm.Condition, fr
 			return r, err
 		}
 		if attempt == 0 && l.fitsOneCommand(ctx, unstaged) {
-			return l.group.Propose(ctx, unstaged, from)
+			return l.cluster.Propose(ctx, unstaged, from)
 		}
 	}
 	return fsm.Result{}, errKeepsChanging
@@ -79,7 +79,7 @@ func (l *Loader) Load(ctx context.Context, u routing.Update, c fsm.Condition, fr
 
 // fitsOneCommand reports whether op is known to take at most maxUnstaged bytes in this cluster's log.
 func (l *Loader) fitsOneCommand(ctx context.Context, op fsm.ChangeRoutes) bool {
-	v, err := l.group.Read(ctx)
+	v, err := l.cluster.Read(ctx)
 	if err != nil {
 		return false
 	}
@@ -95,16 +95,16 @@ func (l *Loader) stageAndCommit(ctx context.Context, stages []fsm.StageRoutes, c
 	id := newID()
 	for _, stage := range stages {
 		stage.Load = id
-		if _, err := l.group.Propose(ctx, stage, from); err != nil {
+		if _, err := l.cluster.Propose(ctx, stage, from); err != nil {
 			return fsm.Result{}, stagingError(err)
 		}
 	}
-	return l.group.Propose(ctx, fsm.CommitRoutes{Load: id, Parts: len(stages), If: c}, from)
+	return l.cluster.Propose(ctx, fsm.CommitRoutes{Load: id, Parts: len(stages), If: c}, from)
 }
 
 // checkCondition tests the condition before staging, to avoid wasted work. The commit tests it again.
 func (l *Loader) checkCondition(ctx context.Context, c fsm.Condition) error {
-	v, err := l.group.Read(ctx)
+	v, err := l.cluster.Read(ctx)
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (l *Loader) confirmUnchanged(ctx context.Context, u routing.Update, c fsm.C
 	if !large(u) {
 		return fsm.Result{}, errDiffers
 	}
-	v, err := l.group.Read(ctx)
+	v, err := l.cluster.Read(ctx)
 	if err != nil {
 		return fsm.Result{}, err
 	}
@@ -158,7 +158,7 @@ func (l *Loader) confirmUnchanged(ctx context.Context, u routing.Update, c fsm.C
 	if routes.LoadedAt == 0 || routes.Check(c) != nil || changes(routes.Loaded, lastRecord(u)) || changes(routes.Loaded, u) {
 		return fsm.Result{}, errDiffers
 	}
-	r, err := l.group.Propose(ctx, fsm.ChangeRoutes{If: fsm.AtVersion(routes.Version)}, from)
+	r, err := l.cluster.Propose(ctx, fsm.ChangeRoutes{If: fsm.AtVersion(routes.Version)}, from)
 	if errors.Is(err, fsm.ErrRoutesChanged) {
 		return fsm.Result{}, errDiffers
 	}

@@ -176,7 +176,7 @@ func (c *eventCluster) start(id string, others ...string) *eventNode {
 	port := openPort(c.t, Config{})
 	n := &eventNode{line: newLine(c.t, port.Advertised()), started: time.Now()}
 	n.Native = native.New(native.Config{
-		Node: id, Group: c, Hub: delivery.New(delivery.Config{Group: c}),
+		Node: id, Cluster: c, Hub: delivery.New(delivery.Config{Cluster: c}),
 		Open: func(ctx context.Context, to string) (native.Stream, error) {
 			if c.node(to) == nil {
 				return nil, errors.New("not started")

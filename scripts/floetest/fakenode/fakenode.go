@@ -30,9 +30,9 @@ var errAbsent = &api.Error{Kind: api.NotBuilt, Message: "the fake node lacks thi
 // NewServer returns a server with the parts in c. All other parts are those of an idle node, "n1".
 func NewServer(c http.Config) *http.Server {
 	alone := apitest.NewGroup()
-	hub := delivery.New(delivery.Config{Group: alone})
+	hub := delivery.New(delivery.Config{Cluster: alone})
 
-	c.Group = cmp.Or[http.Group](c.Group, alone)
+	c.Cluster = cmp.Or[http.Cluster](c.Cluster, alone)
 	c.Nodes = cmp.Or[http.Nodes](c.Nodes, nodes{})
 	c.Standing = cmp.Or[standing.Source](c.Standing, standing.Fixed{})
 	c.Peers = cmp.Or[http.Peers](c.Peers, alone)
@@ -45,7 +45,7 @@ func NewServer(c http.Config) *http.Server {
 	c.Natives = cmp.Or[http.Natives](c.Natives, idle{})
 	c.Endpoints = cmp.Or[http.Endpoints](c.Endpoints, idle{})
 	c.MessageTraces = cmp.Or[http.MessageTraces](c.MessageTraces, idle{})
-	c.Cluster = cmp.Or[http.Cluster](c.Cluster, idle{})
+	c.Traffic = cmp.Or[http.Traffic](c.Traffic, idle{})
 	c.Principals = cmp.Or[http.Principals](c.Principals, idle{})
 	c.Settings = cmp.Or[http.Settings](c.Settings, noSettings{})
 	c.Figures = cmp.Or[http.Figures](c.Figures, hub)
@@ -100,7 +100,7 @@ func completeFunctions(c *http.Config) {
 		}
 	}
 	if c.MemberCertificates == nil {
-		c.MemberCertificates = func(ctx context.Context) []certs.Member { return members(ctx, c.Principals, c.Group.View()) }
+		c.MemberCertificates = func(ctx context.Context) []certs.Member { return members(ctx, c.Principals, c.Cluster.View()) }
 	}
 	if c.Denied == nil {
 		c.Denied = func(string, error) {}

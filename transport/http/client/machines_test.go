@@ -155,12 +155,12 @@ func (m *machine) awaitSound(ctx context.Context) bool {
 // serve completes the start of the process.
 func (m *machine) serve() {
 	p, n := m.process.Load(), m.node.Node
-	hub := delivery.New(delivery.Config{Group: n})
-	events := native.New(native.Config{Node: n.ID(), Group: n, Hub: hub, Open: m.openStream})
+	hub := delivery.New(delivery.Config{Cluster: n})
+	events := native.New(native.Config{Node: n.ID(), Cluster: n, Hub: hub, Open: m.openStream})
 	hub.Tap(events)
 	m.site.running.Go(func() { events.Run(p.ctx) })
 	p.events.Store(events)
-	p.server = fakenode.NewServer(floehttp.Config{Group: unaudited{n}, Nodes: nodesAPI{node: n}, Events: eventsAPI{m, events},
+	p.server = fakenode.NewServer(floehttp.Config{Cluster: unaudited{n}, Nodes: nodesAPI{node: n}, Events: eventsAPI{m, events},
 		EventTraces: hub, Peers: n, Standing: m})
 	p.starting.Attach(p.server)
 	p.starting.Release()
@@ -293,7 +293,7 @@ func (s *peerStream) WriteFrame(parts ...[]byte) error {
 func (s *peerStream) Flush() error { return nil }
 func (s *peerStream) Abort()       { s.abort() }
 
-// unaudited implements http.Group without an audit log.
+// unaudited implements http.Cluster without an audit log.
 type unaudited struct{ *cluster.Node }
 
 func (unaudited) RecordFailure(fsm.Op, string, time.Time, error) {}

@@ -437,7 +437,7 @@ func newFixture(t testing.TB, config Config, hub delivery.Config) *fixture {
 	setDefault(&config.FlushInterval, 50*time.Millisecond)
 	c := clientFor(t, config)
 	g := newGroup(t)
-	hub.Group, hub.Opener = g, c
+	hub.Cluster, hub.Opener = g, c
 	setDefault(&hub.ReapEvery, time.Millisecond)
 	setDefault(&hub.Interval, 400*time.Millisecond)
 	setDefault(&hub.FirstDelay, 2*time.Millisecond)

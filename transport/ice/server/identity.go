@@ -10,8 +10,8 @@ import (
 )
 
 // NewAuthorizer returns a Config.Authorizer that follows a replica and the CAs of source, which may be nil.
-func NewAuthorizer(replica auth.Group, source *certs.Source) *auth.Authorizer {
-	return &auth.Authorizer{Group: replica, Certificates: source, Optional: true}
+func NewAuthorizer(replica auth.Cluster, source *certs.Source) *auth.Authorizer {
+	return &auth.Authorizer{Cluster: replica, Certificates: source, Optional: true}
 }
 
 // identify opens the client's session, and returns an error if its certificate is not valid. verified is nil unless the

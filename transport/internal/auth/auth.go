@@ -18,15 +18,15 @@ import (
 	"floe/transport/certs"
 )
 
-// Group is the local replica.
-type Group interface {
+// Cluster is the local replica.
+type Cluster interface {
 	View() *fsm.View
 	Changed() <-chan struct{}
 }
 
 // Authorizer decides for the clients of one protocol. It is safe for concurrent use.
 type Authorizer struct {
-	Group Group
+	Cluster Cluster
 	// Certificates, if set, has the CAs that must keep vouching for a client's certificate.
 	Certificates *certs.Source
 	// TLS turns authentication on even if the cluster has no token.

@@ -120,7 +120,7 @@ func TestIdleSessionLosesAccessWithItsCredentials(t *testing.T) {
 		brief, _ := certs.NewAuthority("demo", time.Now(), 2*time.Minute)
 		ca, old := testca.From(t, brief), testca.New(t, "demo")
 		source, trust := testca.Trust(t, ca, old)
-		a := &Authorizer{Group: g, Certificates: source}
+		a := &Authorizer{Cluster: g, Certificates: source}
 		do(token("brief", fsm.RoleRead, time.Now().Add(90*time.Second).UnixNano()), token("gone", fsm.RoleRead, 0))
 		with := func(c tls.Certificate) *Session { return a.Open(Credentials{}, testca.Presented(c)) }
 		stolen, lasting := ca.Client("c", fsm.RoleRead, time.Minute), *ca.Cert
@@ -166,7 +166,7 @@ func TestIdleSessionLosesAccessWithItsCredentials(t *testing.T) {
 
 func TestRememberedPermissionsFollowTheGrant(t *testing.T) {
 	g, do := newGroup(t)
-	a, host := &Authorizer{Group: g, Optional: true}, netip.MustParseAddr("10.0.0.1")
+	a, host := &Authorizer{Cluster: g, Optional: true}, netip.MustParseAddr("10.0.0.1")
 	byTopic, bySubject := a.Anonymous(nil, host), a.Anonymous(nil, host)
 	const who = "10.0.0.1/32"
 	for _, step := range []struct {
@@ -204,7 +204,7 @@ func TestRememberedPermissionsFollowTheGrant(t *testing.T) {
 
 func TestSessionRemembersOnlyWhatItsDecisionPermitted(t *testing.T) {
 	g, do := newGroup(t)
-	s := (&Authorizer{Group: g, Optional: true}).Open(Credentials{}, nil)
+	s := (&Authorizer{Cluster: g, Optional: true}).Open(Credentials{}, nil)
 	may := func(topics ...string) (permitted string) {
 		for _, topic := range topics {
 			if s.CheckPublish(topic) == nil {
@@ -234,18 +234,18 @@ func TestSessionRemembersOnlyWhatItsDecisionPermitted(t *testing.T) {
 }
 
 // slowGroup takes a second to provide its channel.
-type slowGroup struct{ Group }
+type slowGroup struct{ Cluster }
 
 func (g slowGroup) Changed() <-chan struct{} {
 	time.Sleep(time.Second)
-	return g.Group.Changed()
+	return g.Cluster.Changed()
 }
 
 func TestWatchIgnoresOtherChangesAndLeavesNothingRunning(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, do := newGroup(t)
 		do(token("t", fsm.RoleRead, time.Now().Add(time.Hour).UnixNano()))
-		a := &Authorizer{Group: slowGroup{g}}
+		a := &Authorizer{Cluster: slowGroup{g}}
 		if refused := a.Open(Credentials{Token: new("wrong")}, nil); refused.last.Load() != refused.Current() {
 			t.Error("a refusal is decided again")
 		}

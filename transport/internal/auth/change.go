@@ -10,7 +10,7 @@ import (
 // Change is a client's change on its way to the leader. The node decides on it by its local replica, which may lag. So the
 // change carries the client's access in that state, and the cluster refuses it if that access has changed since.
 type Change struct {
-	Group interface {
+	Cluster interface {
 		View() *fsm.View
 		Read(ctx context.Context) (*fsm.View, error)
 	}
@@ -30,7 +30,7 @@ func (c Change) Make(ctx context.Context) (submitted bool, err error) {
 	for {
 		var v *fsm.View
 		err := Confirm(ctx, c.CatchUp, func() error {
-			v = c.Group.View() // before the decision, which may use a later state but no earlier one
+			v = c.Cluster.View() // before the decision, which may use a later state but no earlier one
 			return c.Permit(v)
 		})
 		if err != nil {
@@ -41,7 +41,7 @@ func (c Change) Make(ctx context.Context) (submitted bool, err error) {
 		if refusal, ok := err.(*fsm.Refusal); !ok || refusal.Kind != fsm.ErrOutdated {
 			return true, err
 		}
-		if _, err := c.Group.Read(ctx); err != nil {
+		if _, err := c.Cluster.Read(ctx); err != nil {
 			return false, err
 		}
 	}

@@ -49,7 +49,7 @@ func TestChangeIsDecidedAgainIfTheReplicaWasOutdated(t *testing.T) {
 		g := &laggingGroup{stuck: c.stuck}
 		var indexes []uint64
 		submitted, err := Change{
-			Group:    g,
+			Cluster:  g,
 			Decision: func() *Decision { return &Decision{} },
 			CatchUp:  func(ctx context.Context) error { _, err := g.Read(ctx); return err },
 			Permit:   func(v *fsm.View) error { return c.permit[v.Index] },

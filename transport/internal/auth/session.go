@@ -62,7 +62,7 @@ func (a *Authorizer) Anonymous(last *Session, from netip.Addr) *Session {
 
 // Current returns the client's access. The pointer stays the same while nothing that it depends on changes.
 func (s *Session) Current() *Decision {
-	if a, d := s.authorizer, s.last.Load(); d.basis == a.basis(a.Group.View()) && !d.expired() {
+	if a, d := s.authorizer, s.last.Load(); d.basis == a.basis(a.Cluster.View()) && !d.expired() {
 		return d
 	}
 	return s.decide()
@@ -71,7 +71,7 @@ func (s *Session) Current() *Decision {
 func (s *Session) decide() *Decision {
 	s.deciding.Lock()
 	defer s.deciding.Unlock()
-	d := s.authorizer.Decide(s.authorizer.Group.View(), s.credentials)
+	d := s.authorizer.Decide(s.authorizer.Cluster.View(), s.credentials)
 	if s.invalid != nil {
 		d = d.refuse(s.invalid)
 	}
@@ -83,7 +83,7 @@ func (s *Session) decide() *Decision {
 // notices an expiry or a lost CA only if the session is watched, because it does not read the clock.
 func (s *Session) CheckPublish(topic string) error {
 	d, known := s.last.Load(), &s.permitted
-	if d.basis.grants != s.authorizer.Group.View().Grants {
+	if d.basis.grants != s.authorizer.Cluster.View().Grants {
 		d = s.decide()
 	}
 	if d.Permissions == nil {

@@ -86,8 +86,8 @@ func (ws *watchers) remove(w *watcher) {
 // follow notifies the watchers of each change of the tokens, the grants or the CAs.
 func (a *Authorizer) follow(quit <-chan struct{}) {
 	for last := (*basis)(nil); ; {
-		changed := a.Group.Changed()
-		if now := a.basis(a.Group.View()); last == nil || now != *last {
+		changed := a.Cluster.Changed()
+		if now := a.basis(a.Cluster.View()); last == nil || now != *last {
 			last = &now
 			a.watchers.mu.Lock()
 			all := maps.Clone(a.watchers.all)

@@ -52,8 +52,8 @@ const (
 // commitAcks commits acknowledgements until ctx is done. A delay only postpones the removal of MEID tombstones.
 func (m *Manager) commitAcks(ctx context.Context) {
 	m.acks.added.Repeat(ctx.Done(), ackInterval, func(time.Time) bool {
-		batch := m.acks.nextBatch(m.cfg.Group.View())
-		if len(batch) == 0 || m.cfg.Group.LeaderID() == "" {
+		batch := m.acks.nextBatch(m.cfg.Cluster.View())
+		if len(batch) == 0 || m.cfg.Cluster.LeaderID() == "" {
 			return m.acks.pending()
 		}
 		if _, err := m.propose(ctx, 5*time.Second, fsm.AckApps{Acks: batch}, origin); err != nil {
@@ -92,7 +92,7 @@ func (m *Manager) handleAck(c *conn, msg *proto.Message) {
 	c.settle(a.Ack)
 	c.mu.Unlock()
 	if d == nil && app == "" {
-		app = appAt(m.cfg.Group.View(), a.source.name, a.source.ip)
+		app = appAt(m.cfg.Cluster.View(), a.source.name, a.source.ip)
 	}
 	if d == nil {
 		d = m.driver(app)
@@ -163,7 +163,7 @@ func (m *Manager) callResend(app string) {
 	ctx, cancel := context.WithTimeout(m.ctx, resendTimeout)
 	defer cancel()
 	for ctx.Err() == nil {
-		a, known := m.cfg.Group.View().App(app)
+		a, known := m.cfg.Cluster.View().App(app)
 		if !known {
 			return
 		}
@@ -172,7 +172,7 @@ func (m *Manager) callResend(app string) {
 			return
 		}
 		limited, cancel := context.WithTimeout(ctx, 2*time.Second)
-		_, err := m.cfg.Group.Call(limited, a.Node, resendMethod, []byte(app))
+		_, err := m.cfg.Cluster.Call(limited, a.Node, resendMethod, []byte(app))
 		cancel()
 		wake.After(ctx, time.Second) // also after a success, to limit the rate of requests
 		if err == nil {

@@ -76,7 +76,7 @@ func (b *addressBook) receiving(endpoint string) []string {
 // serves it, or it accepts connections on its data port or a control port. A paused app is connected, but soon accepts
 // no more connections.
 func (m *Manager) Reachable(ctx context.Context, endpoint string) bool {
-	v, book := m.cfg.Group.View(), m.addresses.Load()
+	v, book := m.cfg.Cluster.View(), m.addresses.Load()
 	addresses := []string{endpoint}
 	if control := fsm.ControlAddress(endpoint); book.at(control) == nil {
 		addresses = append(addresses, control)
@@ -93,7 +93,7 @@ func (m *Manager) Reachable(ctx context.Context, endpoint string) bool {
 
 // Connected returns the data endpoints of the apps that are connected to the nodes that serve them.
 func (m *Manager) Connected(ctx context.Context) map[string]bool {
-	v, connected := m.cfg.Group.View(), map[string]bool{}
+	v, connected := m.cfg.Cluster.View(), map[string]bool{}
 	for _, status := range m.AllApps(ctx) {
 		if a, known := v.App(status.Name); known && status.Connected {
 			for _, endpoint := range appaddr.Endpoints(a) {
@@ -122,7 +122,7 @@ func (m *Manager) checkControlAddress(address string) error {
 	if m.isManagerAddress(address) {
 		return fmt.Errorf("%s is a listener of this cluster", address)
 	}
-	if m.cfg.Group.View().Routes.Facts.IsDataPort(address) {
+	if m.cfg.Cluster.View().Routes.Facts.IsDataPort(address) {
 		return fmt.Errorf("%s is a data port: set RMR_CTL_PORT and RMR_RTG_SVC so that the app requests its table", address)
 	}
 	return nil
@@ -145,7 +145,7 @@ func (m *Manager) dial(ctx context.Context, address string) dialResult {
 // isManagerAddress reports whether address is the route manager listener of some node. An app behind NAT can appear to
 // have such an address.
 func (m *Manager) isManagerAddress(address string) bool {
-	for _, member := range m.cfg.Group.View().Members {
+	for _, member := range m.cfg.Cluster.View().Members {
 		if slices.Contains(member.Addresses[Listener], address) {
 			return true
 		}

@@ -32,7 +32,7 @@ type awaitRequest struct {
 // AwaitE2Ts returns once the connected E2 terminations have a table version, when ctx is done, or after
 // 500 ms. One that is too slow is not awaited again until it has taken a table promptly.
 func (m *Manager) AwaitE2Ts(ctx context.Context, version uint64) {
-	v, book := m.cfg.Group.View(), m.addresses.Load()
+	v, book := m.cfg.Cluster.View(), m.addresses.Load()
 	if m.inStandby() {
 		return
 	}
@@ -59,7 +59,7 @@ func (m *Manager) await(ctx context.Context, v *fsm.View, r awaitRequest) {
 		// The other node gives up a little earlier, so that it has noted a slow app before the caller's next request.
 		body, _ := json.Marshal(awaitRequest{apps, r.Version, time.Until(deadline) * 19 / 20, r.Aliased})
 		wg.Go(func() {
-			if _, err := m.cfg.Group.Call(ctx, node, awaitMethod, body); err != nil {
+			if _, err := m.cfg.Cluster.Call(ctx, node, awaitMethod, body); err != nil {
 				m.log.Debug("could not wait for acknowledgements", "node", node, "error", err)
 			}
 		})
@@ -83,7 +83,7 @@ func (m *Manager) handleAwait(ctx context.Context, _ string, body []byte) ([]byt
 		}
 		if alias := d.status.Load().alias; alias != "" && !r.Aliased {
 			other := awaitRequest{Apps: []string{alias}, Version: r.Version, Aliased: true}
-			wg.Go(func() { m.await(ctx, m.cfg.Group.View(), other) })
+			wg.Go(func() { m.await(ctx, m.cfg.Cluster.View(), other) })
 		} else {
 			wg.Go(func() { d.await(ctx, r.Version) })
 		}
@@ -97,12 +97,12 @@ func (d *driver) await(ctx context.Context, version uint64) {
 	d.waiters.Add(1)
 	defer d.waiters.Add(-1)
 	for pushed := false; ; {
-		published, changed := d.published.Next(), d.m.cfg.Group.Changed()
+		published, changed := d.published.Next(), d.m.cfg.Cluster.Changed()
 		s := d.status.Load()
 		if max(s.acked, s.read) >= version || !s.connected || s.promptAcks < d.promptAcksNeeded.Load() {
 			return
 		}
-		if !pushed && d.m.cfg.Group.View().TableVersion() >= version {
+		if !pushed && d.m.cfg.Cluster.View().TableVersion() >= version {
 			pushed = true
 			d.m.refreshSnapshot()
 			d.changed.Notify()

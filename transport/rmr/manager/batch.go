@@ -28,8 +28,8 @@ const (
 var errBatchRefused = errors.New("the state machine refused the batch")
 
 type batcher struct {
-	group Group
-	turn  chan struct{} // semaphore for committing a batch
+	cluster Cluster
+	turn    chan struct{} // semaphore for committing a batch
 
 	mu      sync.Mutex
 	waiting []*batchRequest
@@ -47,8 +47,8 @@ type batchRequest struct {
 //
 // Each such command makes every node copy the list of apps. Without batching, a node's work would grow with the square
 // of the number of apps, and with the number of nodes that report acknowledgements.
-func BatchProposals(g Group) func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
-	b := &batcher{group: g, turn: make(chan struct{}, 1)}
+func BatchProposals(g Cluster) func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
+	b := &batcher{cluster: g, turn: make(chan struct{}, 1)}
 	g.Handle(batchMethod, b.handle)
 	return b.propose
 }
@@ -73,7 +73,7 @@ func (b *batcher) propose(ctx context.Context, op fsm.Op, from string) (fsm.Resu
 			return result, err
 		}
 	}
-	return b.group.Propose(ctx, op, from)
+	return b.cluster.Propose(ctx, op, from)
 }
 
 func batchSize(op fsm.UpdateApps) int { return len(op.Register) + len(op.Acks) + len(op.Assign) }
@@ -90,7 +90,7 @@ func (b *batcher) submit(ctx context.Context, op fsm.UpdateApps) (fsm.Result, er
 			return r.result, r.err
 		case b.turn <- struct{}{}:
 			b.flush(ctx, r)
-			time.AfterFunc(time.Duration(len(b.group.View().Apps))*pausePerApp, func() { <-b.turn })
+			time.AfterFunc(time.Duration(len(b.cluster.View().Apps))*pausePerApp, func() { <-b.turn })
 		case <-ctx.Done():
 			b.withdraw(r)
 			return fsm.Result{}, ctx.Err()
@@ -124,7 +124,7 @@ func (b *batcher) flush(ctx context.Context, own *batchRequest) {
 // take removes the oldest requests from the queue and combines them. Without a leader it takes only the caller's own
 // request, so that the other callers can still withdraw their requests.
 func (b *batcher) take(own *batchRequest) (op fsm.UpdateApps, requests []*batchRequest) {
-	if b.group.LeaderID() == "" {
+	if b.cluster.LeaderID() == "" {
 		queued := b.withdraw(own)
 		if queued {
 			requests = append(requests, own)
@@ -149,11 +149,11 @@ func (b *batcher) take(own *batchRequest) (op fsm.UpdateApps, requests []*batchR
 // while the leader is busy or being elected, because a separate command from every node would add to the overload. A
 // retry may commit a batch twice, which can happen to any request that the route manager repeats.
 func (b *batcher) commit(ctx context.Context, op fsm.UpdateApps) (fsm.Result, error) {
-	for len(b.group.View().Servers) > fewNodes && !b.group.IsLeader() {
-		if leader := b.group.LeaderID(); leader != "" {
+	for len(b.cluster.View().Servers) > fewNodes && !b.cluster.IsLeader() {
+		if leader := b.cluster.LeaderID(); leader != "" {
 			result, err := b.forward(ctx, leader, op)
 			if err == nil {
-				return result, waitForIndex(ctx, b.group, result.Index)
+				return result, waitForIndex(ctx, b.cluster, result.Index)
 			}
 			var unsent interface{ NotSent() bool }
 			if errors.Is(err, errBatchRefused) || errors.As(err, &unsent) && unsent.NotSent() {
@@ -164,7 +164,7 @@ func (b *batcher) commit(ctx context.Context, op fsm.UpdateApps) (fsm.Result, er
 			return fsm.Result{}, ctx.Err()
 		}
 	}
-	return b.group.Propose(ctx, op, origin)
+	return b.cluster.Propose(ctx, op, origin)
 }
 
 func (b *batcher) forward(ctx context.Context, leader string, op fsm.UpdateApps) (fsm.Result, error) {
@@ -174,7 +174,7 @@ func (b *batcher) forward(ctx context.Context, leader string, op fsm.UpdateApps)
 	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
-	reply, err := b.group.Call(ctx, leader, batchMethod, body)
+	reply, err := b.cluster.Call(ctx, leader, batchMethod, body)
 	if err != nil {
 		return fsm.Result{}, err
 	}
@@ -187,7 +187,7 @@ func (b *batcher) forward(ctx context.Context, leader string, op fsm.UpdateApps)
 // handle runs on the leader and queues a batch that another node forwarded. body is an encoded fsm.Command. The reply
 // holds the result's index and serial, or is empty if the state machine refused the batch.
 func (b *batcher) handle(ctx context.Context, _ string, body []byte) ([]byte, error) {
-	if !b.group.IsLeader() {
+	if !b.cluster.IsLeader() {
 		return nil, errNotLeader
 	}
 	command, err := fsm.DecodeCommand(body)

@@ -41,7 +41,7 @@ func BenchmarkFullTable(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			g := newFakeNode(b)
 			loadAll(b, g, lines)
-			m := New(Config{Group: g})
+			m := New(Config{Cluster: g})
 			b.Cleanup(m.stop)
 			e := newSnapshot(nil, g.View(), "n1")
 			b.ReportAllocs()
@@ -56,7 +56,7 @@ func BenchmarkFullTable(b *testing.B) {
 func BenchmarkOneMEID(b *testing.B) {
 	g := newFakeNode(b)
 	loadAll(b, g, meids(1_000_000))
-	m := New(Config{Group: g})
+	m := New(Config{Cluster: g})
 	b.Cleanup(m.stop)
 	e := newSnapshot(nil, g.View(), "n1")
 	g.load(b, "updatert|start", "mme_ar|o:9|gnb_5")

@@ -15,8 +15,8 @@ import (
 	"floe/transport/rmr/internal/reach"
 )
 
-// Group is the cluster that replicates the state. *cluster.Node implements it.
-type Group interface {
+// Cluster is the cluster that replicates the state. *cluster.Node implements it.
+type Cluster interface {
 	ID() string
 	View() *fsm.View
 	Changed() <-chan struct{}
@@ -34,9 +34,9 @@ type Group interface {
 	ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error)
 }
 
-// Config configures a Manager. Only Group is required.
+// Config configures a Manager. Only Cluster is required.
 type Config struct {
-	Group Group
+	Cluster Cluster
 	// Member reports whether this node belongs to a cluster; nil means always. A non-member refuses requests, because
 	// its table is no longer updated. An app that got the stale table would never request another.
 	Member func() bool

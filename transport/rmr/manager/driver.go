@@ -133,7 +133,7 @@ func (d *driver) inputs() *inputs {
 	// view, or a renewal in between would make the view look outdated, and nothing would wake the session again.
 	lease, snapshotIndex := m.lease.state(), m.snapshotIndex.Load()
 	in := &inputs{
-		now: time.Now(), view: m.cfg.Group.View(), snapshot: m.snapshot.Load(), book: m.addresses.Load(),
+		now: time.Now(), view: m.cfg.Cluster.View(), snapshot: m.snapshot.Load(), book: m.addresses.Load(),
 		leaseLeft: lease.left, lastStored: m.storedAt.Load(), connClosed: s.conn != nil && s.conn.closed(),
 	}
 	in.app, in.known = in.view.App(s.name)

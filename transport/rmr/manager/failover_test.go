@@ -15,7 +15,7 @@ import (
 	"floe/scripts/rmrapp"
 )
 
-var _ Group = (*cluster.Node)(nil)
+var _ Cluster = (*cluster.Node)(nil)
 
 // Tests use the short lease if they wait for it to expire, and the long one if a node must keep its apps.
 const (

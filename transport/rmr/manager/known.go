@@ -77,7 +77,7 @@ func (m *Manager) Findings() finding.List {
 }
 
 func (m *Manager) codedWarnings() (all finding.List) {
-	v := m.cfg.Group.View()
+	v := m.cfg.Cluster.View()
 	if v.Distribution.Copy {
 		return finding.Of(finding.Standby, "this cluster is a restored copy whose original may still run, so it is in standby and sends no "+
 			"route tables and no events to Ice subscribers, queue groups or links; to take over, stop the original and run floe routes standby off")

@@ -46,21 +46,21 @@ var errNotLeader = errors.New("this node is not the leader")
 // order guarantees that any later leader takes over after the lease began. A new leader waits one full lease period
 // before it reassigns apps, so this lease has expired by then.
 func (m *Manager) handleRenew(ctx context.Context, from string, _ []byte) ([]byte, error) {
-	if !m.cfg.Group.IsLeader() {
+	if !m.cfg.Cluster.IsLeader() {
 		return nil, errNotLeader
 	}
-	if !isServer(m.cfg.Group.View(), from) {
+	if !isServer(m.cfg.Cluster.View(), from) {
 		return nil, fmt.Errorf("node %s is not in the cluster", from)
 	}
 	m.tracker.recordRenewal(from, time.Now())
-	if m.cfg.Group.View().Distribution.IsOut(from) {
+	if m.cfg.Cluster.View().Distribution.IsOut(from) {
 		m.trackerWake.Notify()
 	}
-	v, err := m.cfg.Group.Read(ctx)
+	v, err := m.cfg.Cluster.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if !m.cfg.Group.IsLeader() { // a new leader may have served the read
+	if !m.cfg.Cluster.IsLeader() { // a new leader may have served the read
 		return nil, errNotLeader
 	}
 	return binary.BigEndian.AppendUint64(nil, v.Index), nil
@@ -68,7 +68,7 @@ func (m *Manager) handleRenew(ctx context.Context, from string, _ []byte) ([]byt
 
 // handleResign handles resignMethod: it reassigns the caller's apps at once.
 func (m *Manager) handleResign(ctx context.Context, from string, _ []byte) ([]byte, error) {
-	if !m.cfg.Group.IsLeader() {
+	if !m.cfg.Cluster.IsLeader() {
 		return nil, errNotLeader
 	}
 	m.tracker.recordResignation(from)
@@ -97,8 +97,8 @@ func (t *leaseTracker) recordResignation(node string) {
 // watchLeases reassigns the apps of dead nodes while this node is the leader.
 func (m *Manager) watchLeases(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := m.cfg.Group.LeaderChanged()
-		leader, isLeader := m.cfg.Group.LeaderID(), m.cfg.Group.IsLeader()
+		changed := m.cfg.Cluster.LeaderChanged()
+		leader, isLeader := m.cfg.Cluster.LeaderID(), m.cfg.Cluster.IsLeader()
 		m.tracker.observeLeader(leader, m.node, time.Now())
 		m.tracker.setLeading(isLeader, time.Now())
 		if err := m.assign(ctx); err != nil && ctx.Err() == nil {
@@ -160,21 +160,21 @@ func (t *leaseTracker) setLeading(isLeader bool, now time.Time) {
 // assign commits the changes that plan finds: the nodes that have gone down ("out") or come back ("in"), and new nodes
 // for the apps of dead nodes.
 func (m *Manager) assign(ctx context.Context) error {
-	term := m.cfg.Group.Term()
-	if !m.cfg.Group.IsLeader() {
+	term := m.cfg.Cluster.Term()
+	if !m.cfg.Cluster.IsLeader() {
 		return nil
 	}
 	m.tracker.enterTerm(term, time.Now())
 	regular, leaderOwn := withMargin(m.cfg.Lease), withMargin(m.cfg.ownLease())
 	m.askOverdue(ctx, regular, leaderOwn)
-	v := m.cfg.Group.View()
+	v := m.cfg.Cluster.View()
 	op := m.tracker.plan(v, time.Now(), regular, leaderOwn)
 	if len(op.Out)+len(op.In)+len(op.Assign) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if _, err := m.cfg.Group.ProposeInTerm(ctx, term, op, origin); err != nil {
+	if _, err := m.cfg.Cluster.ProposeInTerm(ctx, term, op, origin); err != nil {
 		return err
 	}
 	m.log.Info("nodes that serve apps", "out", op.Out, "back", op.In, "apps moved", len(op.Assign))

@@ -105,8 +105,8 @@ func (m *Manager) keepLease(ctx context.Context) {
 			continue
 		}
 		requestedAt := time.Now()
-		changed := m.cfg.Group.LeaderChanged()
-		interval := m.leaseFrom(m.cfg.Group.LeaderID()) / 4
+		changed := m.cfg.Cluster.LeaderChanged()
+		interval := m.leaseFrom(m.cfg.Cluster.LeaderID()) / 4
 		if err := m.renew(ctx, requestedAt); err != nil {
 			m.log.Debug("lease not renewed", "error", err)
 			interval = max(m.cfg.Lease/6, interval/2)
@@ -122,19 +122,19 @@ func (m *Manager) leaseFrom(leader string) time.Duration {
 	if leader == m.node {
 		return m.cfg.ownLease()
 	}
-	return m.cfg.Lease + extraLease(m.cfg.Group.View(), m.node)
+	return m.cfg.Lease + extraLease(m.cfg.Cluster.View(), m.node)
 }
 
 // renew requests a lease from the leader. The lease counts from before the request. It takes effect only when the local
 // replica has caught up with the leader, so that this node never pushes to an app that was already reassigned.
 func (m *Manager) renew(ctx context.Context, requestedAt time.Time) error {
-	leader := m.cfg.Group.LeaderID()
+	leader := m.cfg.Cluster.LeaderID()
 	if leader == "" {
 		return errNoLeader
 	}
 	ctx, cancel := context.WithDeadline(ctx, requestedAt.Add(max(m.cfg.Lease, m.leaseFrom(leader))/2))
 	defer cancel()
-	reply, err := m.cfg.Group.Call(ctx, leader, renewMethod, nil)
+	reply, err := m.cfg.Cluster.Call(ctx, leader, renewMethod, nil)
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (m *Manager) renew(ctx context.Context, requestedAt time.Time) error {
 		return fmt.Errorf("lease reply of %d bytes, want 8", len(reply))
 	}
 	index := binary.BigEndian.Uint64(reply)
-	if err := waitForIndex(ctx, m.cfg.Group, index); err != nil {
+	if err := waitForIndex(ctx, m.cfg.Cluster, index); err != nil {
 		return err
 	}
 	acquired := m.lease.extend(requestedAt.Add(m.leaseFrom(leader)), index)
@@ -153,7 +153,7 @@ func (m *Manager) renew(ctx context.Context, requestedAt time.Time) error {
 }
 
 // waitForIndex waits until the local replica has applied index.
-func waitForIndex(ctx context.Context, g Group, index uint64) error {
+func waitForIndex(ctx context.Context, g Cluster, index uint64) error {
 	for {
 		changed := g.Changed()
 		if g.View().Index >= index {

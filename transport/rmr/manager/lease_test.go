@@ -17,15 +17,15 @@ import (
 
 // countingNode counts a node's lease renewals, and adds absent non-voters to its view of the cluster.
 type countingNode struct {
-	Group
+	Cluster
 	absent   []fsm.Server
 	renewals atomic.Int64
 }
 
-func (g *countingNode) View() *fsm.View { return g.enlarged(g.Group.View()) }
+func (g *countingNode) View() *fsm.View { return g.enlarged(g.Cluster.View()) }
 
 func (g *countingNode) Read(ctx context.Context) (*fsm.View, error) {
-	v, err := g.Group.Read(ctx)
+	v, err := g.Cluster.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (g *countingNode) Call(ctx context.Context, node, method string, body []byt
 	if method == renewMethod {
 		g.renewals.Add(1)
 	}
-	return g.Group.Call(ctx, node, method, body)
+	return g.Cluster.Call(ctx, node, method, body)
 }
 
 func TestNonVoterLeaseIsLongerInALargeCluster(t *testing.T) {
@@ -68,8 +68,8 @@ func TestNonVoterLeaseIsLongerInALargeCluster(t *testing.T) {
 				var g *countingNode
 				var m *Manager
 				for _, n := range c.Nodes {
-					g = &countingNode{Group: n, absent: absent}
-					m = New(Config{Group: g})
+					g = &countingNode{Cluster: n, absent: absent}
+					m = New(Config{Cluster: g})
 					go m.Run(t.Context())
 					defer m.stop()
 				}
@@ -116,7 +116,7 @@ func TestLeaderWaitsForLongLeasesAfterClusterShrinks(t *testing.T) {
 
 // renewingGroup renews a lease at a later index each time that it has returned a view.
 type renewingGroup struct {
-	Group
+	Cluster
 	lease *lease
 	index uint64
 }
@@ -131,7 +131,7 @@ func (g *renewingGroup) View() *fsm.View {
 // A renewal wakes no session, so a session that took its view for outdated would keep its app on an old table.
 func TestRenewalWhileASessionReadsItsInputsLeavesItCovered(t *testing.T) {
 	m := &Manager{}
-	m.cfg.Group = &renewingGroup{lease: &m.lease}
+	m.cfg.Cluster = &renewingGroup{lease: &m.lease}
 	m.lease.extend(time.Now().Add(time.Hour), 0)
 	if in := newDriver(m, "a:1").inputs(); !in.covered {
 		t.Errorf("the lease %+v does not cover the view at index %d", m.lease.state(), in.view.Index)

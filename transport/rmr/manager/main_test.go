@@ -30,7 +30,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m, leftover.Options()...) }
 
 const patience = 30 * time.Second
 
-// fakeNode implements Group as a one-node cluster without Raft.
+// fakeNode implements Cluster as a one-node cluster without Raft.
 type fakeNode struct {
 	*fakecluster.Cluster
 	methods       sync.Map
@@ -147,16 +147,16 @@ type testManager struct {
 	ran     chan struct{}
 }
 
-func serve(t testing.TB, g Group, change ...func(*Config)) *testManager {
+func serve(t testing.TB, g Cluster, change ...func(*Config)) *testManager {
 	t.Helper()
 	return serveOn(t, g, "127.0.0.1:0", change...)
 }
 
-func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *testManager {
+func serveOn(t testing.TB, g Cluster, address string, change ...func(*Config)) *testManager {
 	t.Helper()
 	// The lease is long, so that it does not expire on a slow machine, and so that nodes which a test lists but does
 	// not run are not marked as dead.
-	cfg := Config{Group: g, Lease: time.Minute, DeltaTimeout: time.Minute, Dial: dialLoopback}
+	cfg := Config{Cluster: g, Lease: time.Minute, DeltaTimeout: time.Minute, Dial: dialLoopback}
 	if n := memnet.Of(t); n != nil {
 		cfg.Dial, cfg.sendQueue = n.DialContext, memoryQueue{}
 	}
@@ -209,7 +209,7 @@ func dialLoopback(ctx context.Context, network, address string) (net.Conn, error
 // caughtUp waits until the snapshot reflects the current state.
 func (s *testManager) caughtUp(t testing.TB) {
 	t.Helper()
-	index := s.cfg.Group.View().Index
+	index := s.cfg.Cluster.View().Index
 	eventually(t, "the manager has caught up", func() bool { return s.snapshotIndex.Load() >= index })
 }
 

@@ -7,7 +7,7 @@
 // dies, the leader assigns its apps to other nodes. These dial the apps, because an app stops requesting once it has a
 // table.
 //
-//	m := manager.New(manager.Config{Group: node, Lease: 1 * time.Second})
+//	m := manager.New(manager.Config{Cluster: node, Lease: 1 * time.Second})
 //	go m.Serve(listener)
 //	go m.Run(ctx)
 //	...
@@ -80,10 +80,10 @@ type Manager struct {
 func New(cfg Config) *Manager {
 	cfg = cfg.withDefaults()
 	m := &Manager{
-		cfg: cfg, node: cfg.Group.ID(), log: cfg.Log, warnings: &listen.Log[string]{Logger: cfg.Log},
+		cfg: cfg, node: cfg.Cluster.ID(), log: cfg.Log, warnings: &listen.Log[string]{Logger: cfg.Log},
 		gate:     listen.NewGate(cfg.Connections, cmp.Or(cfg.PerAddress, listen.PerAddress), cfg.Log),
 		limiters: &rateLimiters{rate: cfg.Rate}, tracker: newLeaseTracker(),
-		cache:     newContentCache(cfg.Group.ID(), cfg.Chunk),
+		cache:     newContentCache(cfg.Cluster.ID(), cfg.Chunk),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},
 		sessions: map[string]*driver{}, resending: map[string]bool{},
 		turns:   make(turnstile, sessionsPerTurn),
@@ -94,14 +94,14 @@ func New(cfg Config) *Manager {
 	m.standby.entering.Store(cfg.Standby)
 	m.leftPending = m.listPending()
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	cfg.Group.Handle(renewMethod, m.handleRenew)
-	cfg.Group.Handle(resignMethod, m.handleResign)
-	cfg.Group.Handle(servesMethod, m.handleServes)
-	cfg.Group.Handle(resendMethod, m.handleResend)
-	cfg.Group.Handle(awaitMethod, m.handleAwait)
-	cfg.Group.Handle(reachMethod, m.handleReach)
-	cfg.Group.Handle(appsMethod, m.handleApps)
-	cfg.Group.Handle(modeMethod, m.handleMode)
+	cfg.Cluster.Handle(renewMethod, m.handleRenew)
+	cfg.Cluster.Handle(resignMethod, m.handleResign)
+	cfg.Cluster.Handle(servesMethod, m.handleServes)
+	cfg.Cluster.Handle(resendMethod, m.handleResend)
+	cfg.Cluster.Handle(awaitMethod, m.handleAwait)
+	cfg.Cluster.Handle(reachMethod, m.handleReach)
+	cfg.Cluster.Handle(appsMethod, m.handleApps)
+	cfg.Cluster.Handle(modeMethod, m.handleMode)
 	return m
 }
 
@@ -153,8 +153,8 @@ func (m *Manager) Drain(ctx context.Context, undo bool) {
 func (m *Manager) resign(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
 	defer cancel()
-	if leader := m.cfg.Group.LeaderID(); leader != "" {
-		if _, err := m.cfg.Group.Call(ctx, leader, resignMethod, nil); err != nil {
+	if leader := m.cfg.Cluster.LeaderID(); leader != "" {
+		if _, err := m.cfg.Cluster.Call(ctx, leader, resignMethod, nil); err != nil {
 			m.log.Debug("could not tell the leader that this node has stopped serving apps", "error", err)
 		}
 	}
@@ -187,7 +187,7 @@ const origin = "route manager"
 func (m *Manager) propose(ctx context.Context, timeout time.Duration, op fsm.Op, from string) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return m.cfg.Group.Propose(ctx, op, from)
+	return m.cfg.Cluster.Propose(ctx, op, from)
 }
 
 // spawn runs f in a goroutine that stop waits for. It returns false if the manager has stopped.

@@ -25,7 +25,7 @@ var errNotServing = errors.New("this node does not serve apps under that leader"
 
 // handleServes handles servesMethod.
 func (m *Manager) handleServes(_ context.Context, from string, _ []byte) ([]byte, error) {
-	if !m.lease.wanted() || m.cfg.Group.LeaderID() != from {
+	if !m.lease.wanted() || m.cfg.Cluster.LeaderID() != from {
 		return nil, errNotServing
 	}
 	return nil, nil
@@ -34,7 +34,7 @@ func (m *Manager) handleServes(_ context.Context, from string, _ []byte) ([]byte
 // askOverdue asks the nodes whose leases are about to expire, and gives those that still serve another period. If one
 // does not, askOverdue returns once its lease has expired.
 func (m *Manager) askOverdue(ctx context.Context, regular, leaderOwn time.Duration) {
-	v, deadline := m.cfg.Group.View(), time.Now().Add(askTime)
+	v, deadline := m.cfg.Cluster.View(), time.Now().Add(askTime)
 	limit, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -52,7 +52,7 @@ func (m *Manager) askOverdue(ctx context.Context, regular, leaderOwn time.Durati
 }
 
 func (m *Manager) serves(ctx context.Context, node string) bool {
-	_, err := m.cfg.Group.Call(ctx, node, servesMethod, nil)
+	_, err := m.cfg.Cluster.Call(ctx, node, servesMethod, nil)
 	return err == nil
 }
 

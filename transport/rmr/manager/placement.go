@@ -110,7 +110,7 @@ func (h homes) of(a fsm.App) string {
 func (m *Manager) handOver(a fsm.App, to string) {
 	op := fsm.SetServing{Assign: []fsm.Assignment{{Name: a.Name, Serial: a.Serial, Node: to}}}
 	for ; m.ctx.Err() == nil; wake.After(m.ctx, m.cfg.Lease/4) {
-		if now, _ := m.cfg.Group.View().App(a.Name); now.Assigned != a.Assigned {
+		if now, _ := m.cfg.Cluster.View().App(a.Name); now.Assigned != a.Assigned {
 			return
 		}
 		// Propose only while the lease is valid. Afterwards the leader may have given the app to a third node.

@@ -103,7 +103,7 @@ func (g *watchedNode) View() *fsm.View { g.views.Add(1); return g.fakeNode.View(
 func TestUnusedManagerDoesNotPoll(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := &watchedNode{fakeNode: newFakeNode(t)}
-		m := New(Config{Group: g})
+		m := New(Config{Cluster: g})
 		go m.Run(t.Context())
 		defer m.Shutdown(context.Background())
 		time.Sleep(time.Minute)

@@ -50,7 +50,7 @@ func (m *Manager) startRegistration(p pending, c *conn) registrationTask {
 		}
 		backoff := wake.Backoff{Min: time.Second, Max: maxRetryDelay}
 		for ctx.Err() == nil {
-			result, err := m.propose(ctx, 10*time.Second, p.op(m.cfg.Group.View(), m.node), "rtg "+c.remote)
+			result, err := m.propose(ctx, 10*time.Second, p.op(m.cfg.Cluster.View(), m.node), "rtg "+c.remote)
 			if err == nil {
 				t.committed <- result.Serial
 				return
@@ -58,7 +58,7 @@ func (m *Manager) startRegistration(p pending, c *conn) registrationTask {
 			if ctx.Err() == nil {
 				m.warnings.Warn("app could not be registered, trying again", "app", p.Name, "error", err)
 			}
-			wake.After(ctx, backoff.Next(), m.cfg.Group.LeaderChanged())
+			wake.After(ctx, backoff.Next(), m.cfg.Cluster.LeaderChanged())
 		}
 	})
 	return t
@@ -151,7 +151,7 @@ func isPresumed(a fsm.App) bool { return a.Name != a.Endpoint() && a.Asked == 0 
 // keepPending stores a registration on disk unless it is committed within commitWait. It calls stored once the response
 // may be sent. It deletes the file when ctx is done, unless the node is stopping.
 func (m *Manager) keepPending(ctx context.Context, p pending, stored func()) {
-	if m.cfg.Group.LeaderID() != "" {
+	if m.cfg.Cluster.LeaderID() != "" {
 		wake.After(ctx, commitWait)
 	}
 	if ctx.Err() != nil || m.cfg.PendingDir == "" {
@@ -218,7 +218,7 @@ func (m *Manager) resumePending(ctx context.Context) {
 			if err := m.commitPending(ctx, p); err == nil {
 				break
 			}
-			wake.After(ctx, time.Second, m.cfg.Group.LeaderChanged())
+			wake.After(ctx, time.Second, m.cfg.Cluster.LeaderChanged())
 			if ctx.Err() != nil {
 				return
 			}
@@ -230,7 +230,7 @@ func (m *Manager) resumePending(ctx context.Context) {
 func (m *Manager) commitPending(ctx context.Context, p pending) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	v, err := m.cfg.Group.Read(ctx)
+	v, err := m.cfg.Cluster.Read(ctx)
 	if err != nil || v.ClusterID != p.Cluster {
 		return err
 	}
@@ -240,6 +240,6 @@ func (m *Manager) commitPending(ctx context.Context, p pending) error {
 		}
 		p.Name, p.Control = asReplica(p.Name, p.Control, a.Control)
 	}
-	_, err = m.cfg.Group.Propose(ctx, p.op(v, m.node), origin)
+	_, err = m.cfg.Cluster.Propose(ctx, p.op(v, m.node), origin)
 	return err
 }

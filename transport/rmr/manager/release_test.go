@@ -107,7 +107,7 @@ func TestOnlyATableOfOneMessageOutlivesItsSession(t *testing.T) {
 			here, there := net.Pipe()
 			go func() { _, _ = io.Copy(io.Discard, there) }()
 			queue := timedQueue{time.Now().Add(time.Hour), make(chan struct{}, 1)}
-			m := New(Config{Group: newFakeNode(t), sendQueue: queue})
+			m := New(Config{Cluster: newFakeNode(t), sendQueue: queue})
 			defer m.stop()
 			c, began := newConn(m, here), time.Now()
 			newDriver(m, "a:1").write(writeTable{conn: c, id: "1", texts: slices.Repeat([][]byte{{'a'}}, messages), requested: true})
@@ -142,7 +142,7 @@ func TestConnectionIsResetOnlyAfterAnIncompleteTable(t *testing.T) {
 				defer there.Close()
 				go func() { _, _ = io.CopyN(io.Discard, there, test.read) }()
 				h, queue := sessionIn(t, stateSending), timedQueue{aborted: make(chan struct{}, 2)}
-				m := New(Config{Group: h.group, sendQueue: queue})
+				m := New(Config{Cluster: h.group, sendQueue: queue})
 				defer m.stop()
 				m.lease.extend(time.Now().Add(test.lease), 0)
 				d := &driver{m: m, session: h.session}

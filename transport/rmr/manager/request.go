@@ -55,7 +55,7 @@ func (m *Manager) handleRequest(c *conn, frame []byte, msg *proto.Message) error
 		c.close() // the app's next connection may resolve to another node
 		return fmt.Errorf("table request from %s: this node belongs to no cluster", name)
 	}
-	v, control, repeated := m.cfg.Group.View(), controlAddresses(c, msg), c.app != ""
+	v, control, repeated := m.cfg.Cluster.View(), controlAddresses(c, msg), c.app != ""
 	c.app = name
 	switch {
 	case m.inStandby() || m.missedStandby(v):
@@ -148,7 +148,7 @@ func asReplica(name string, control, successor []string) (string, []string) {
 func (m *Manager) sessionName(name string, control []string) string {
 	for _, address := range control {
 		replica := fsm.ReplicaName(name, address)
-		if _, known := m.cfg.Group.View().App(replica); known || m.driver(replica) != nil {
+		if _, known := m.cfg.Cluster.View().App(replica); known || m.driver(replica) != nil {
 			return replica
 		}
 	}

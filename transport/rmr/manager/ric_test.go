@@ -32,8 +32,8 @@ func wantWarning(t *testing.T, m *testManager, want string) {
 // timeSubscription returns how long AwaitE2Ts takes for a new subscription, after which e2ts must have its route.
 func timeSubscription(t *testing.T, m *testManager, e2ts ...*rmrapp.App) time.Duration {
 	t.Helper()
-	id := int32(m.cfg.Group.View().Index)
-	r, err := m.cfg.Group.Propose(t.Context(), inventory(derive.Change{Kind: derive.Subscribe, SubID: id, Endpoint: "x:1"}), "")
+	id := int32(m.cfg.Cluster.View().Index)
+	r, err := m.cfg.Cluster.Propose(t.Context(), inventory(derive.Change{Kind: derive.Subscribe, SubID: id, Endpoint: "x:1"}), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func TestSubscriptionsInARowReachE2TThatAcknowledgesNoDelta(t *testing.T) {
 func TestEveryNodeThatServesAnAppIsAwaited(t *testing.T) {
 	g := &callCounter{fakeNode: newFakeCluster(t, 2)}
 	g.must(t, fsm.RegisterApp{Name: "a:1", Node: "n1"}, fsm.RegisterApp{Name: "b:1", Node: "n2"})
-	m := New(Config{Group: g})
+	m := New(Config{Cluster: g})
 	m.await(t.Context(), g.View(), awaitRequest{Apps: []string{"a:1", "b:1", "unknown:1"}})
 	m.stop()
 	if got := int(g.calls.Load()); got != 2 {

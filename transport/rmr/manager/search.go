@@ -63,11 +63,11 @@ func (d *driver) search(a fsm.App) {
 
 // nodeThatReaches returns another serving node that can connect to the app, or "".
 func (m *Manager) nodeThatReaches(a fsm.App) string {
-	others := slices.DeleteFunc(sharedNodes(m.cfg.Group.View(), Listener), func(node string) bool { return node == m.node })
+	others := slices.DeleteFunc(sharedNodes(m.cfg.Cluster.View(), Listener), func(node string) bool { return node == m.node })
 	ctx, cancel := context.WithTimeout(m.ctx, time.Duration(len(a.Control)+1)*m.cfg.DialTimeout)
 	defer cancel()
 	node, found := reach.First(ctx, others, func(ctx context.Context, node string) bool {
-		_, err := m.cfg.Group.Call(ctx, node, reachMethod, []byte(a.Name))
+		_, err := m.cfg.Cluster.Call(ctx, node, reachMethod, []byte(a.Name))
 		return err == nil
 	})
 	if found {
@@ -78,7 +78,7 @@ func (m *Manager) nodeThatReaches(a fsm.App) string {
 
 // handleReach handles reachMethod.
 func (m *Manager) handleReach(ctx context.Context, _ string, name []byte) ([]byte, error) {
-	a, _ := m.cfg.Group.View().App(string(name))
+	a, _ := m.cfg.Cluster.View().App(string(name))
 	addresses := slices.DeleteFunc(slices.Clone(a.Control), func(address string) bool { return m.checkControlAddress(address) != nil })
 	if m.cfg.Observer.Reaches(ctx, m.cfg.DialTimeout, addresses...) {
 		return nil, nil

@@ -58,7 +58,7 @@ const (
 func (m *Manager) refreshSnapshot() (*fsm.View, *snapshot) {
 	m.refreshing.Lock()
 	defer m.refreshing.Unlock()
-	v := m.cfg.Group.View()
+	v := m.cfg.Cluster.View()
 	snap := newSnapshot(m.snapshot.Load(), v, m.node)
 	m.snapshot.Store(snap)
 	return v, snap
@@ -69,7 +69,7 @@ func (m *Manager) follow(ctx context.Context) {
 	last := &fsm.View{}
 	var old *snapshot
 	for ctx.Err() == nil {
-		changed := m.cfg.Group.Changed()
+		changed := m.cfg.Cluster.Changed()
 		began := time.Now()
 		v, snap := m.refreshSnapshot()
 		before, from := m.snapshotIndex.Swap(v.Index), m.lease.state().startIndex

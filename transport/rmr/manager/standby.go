@@ -46,14 +46,14 @@ func isUnused(v *fsm.View) bool {
 
 func (m *Manager) inStandby() bool {
 	entering := m.standby.entering.Load() // before the view, which has the switch by the time that this is false
-	v := m.cfg.Group.View()
+	v := m.cfg.Cluster.View()
 	return v.Distribution.Standby || entering && isUnused(v)
 }
 
 // enterStandby commits what Config.Standby requests, once there is a quorum.
 func (m *Manager) enterStandby(ctx context.Context) {
 	for m.standby.entering.Load() && ctx.Err() == nil {
-		v, err := m.cfg.Group.Read(ctx)
+		v, err := m.cfg.Cluster.Read(ctx)
 		if err == nil && !isUnused(v) {
 			m.standby.entering.Store(false)
 			m.wakeAll()
@@ -102,7 +102,7 @@ func (m *Manager) votersModes(v *fsm.View) []mode {
 			continue
 		}
 		wg.Go(func() {
-			if body, err := m.cfg.Group.Call(ctx, server.ID, modeMethod, nil); err == nil {
+			if body, err := m.cfg.Cluster.Call(ctx, server.ID, modeMethod, nil); err == nil {
 				_ = json.Unmarshal(body, &modes[i]) // an invalid response counts as none
 			}
 		})
@@ -113,5 +113,5 @@ func (m *Manager) votersModes(v *fsm.View) []mode {
 
 // handleMode handles modeMethod.
 func (m *Manager) handleMode(context.Context, string, []byte) ([]byte, error) {
-	return json.Marshal(modeOf(m.cfg.Group.View()))
+	return json.Marshal(modeOf(m.cfg.Cluster.View()))
 }

@@ -128,7 +128,7 @@ func TestVotersAreAskedForTheModeOnlyWithoutALease(t *testing.T) {
 		calls int32
 	}{{0, 1}, {time.Hour, 0}} {
 		g := &callCounter{fakeNode: newFakeNode(t)}
-		m := New(Config{Group: g})
+		m := New(Config{Cluster: g})
 		m.lease.extend(time.Now().Add(c.lease), 0)
 		m.missedStandby(&fsm.View{Servers: []fsm.Server{{ID: "n2", Voter: true}, {ID: "n3"}}})
 		if m.stop(); g.calls.Load() != c.calls {

@@ -72,7 +72,7 @@ type status struct {
 func (m *Manager) Apps() []AppStatus {
 	out := []AppStatus{}
 	now := time.Now()
-	for _, a := range m.cfg.Group.View().Apps {
+	for _, a := range m.cfg.Cluster.View().Apps {
 		if a.Node != m.node {
 			continue
 		}
@@ -88,7 +88,7 @@ func (m *Manager) Apps() []AppStatus {
 // ExpectedApps is like [Manager.Apps], but omits the xApps that were undeployed and have disconnected, and the replicas
 // that another has outlived.
 func (m *Manager) ExpectedApps() []AppStatus {
-	v := m.cfg.Group.View()
+	v := m.cfg.Cluster.View()
 	return slices.DeleteFunc(m.Apps(), func(st AppStatus) bool {
 		a, found := v.App(st.Name)
 		if !found || st.Connected {
@@ -167,7 +167,7 @@ const gatherTimeout = 2 * time.Second
 func (m *Manager) AllApps(ctx context.Context) []AppStatus {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
-	v := m.cfg.Group.View()
+	v := m.cfg.Cluster.View()
 	out := []AppStatus{}
 	reported, failed := m.gather(ctx, v)
 	for _, a := range v.Apps {
@@ -227,7 +227,7 @@ func (m *Manager) gather(ctx context.Context, v *fsm.View) (reported map[string]
 
 // appsOf returns the status of the apps that a node serves.
 func (m *Manager) appsOf(ctx context.Context, node string) (list []AppStatus, err error) {
-	b, err := m.cfg.Group.Call(ctx, node, appsMethod, nil)
+	b, err := m.cfg.Cluster.Call(ctx, node, appsMethod, nil)
 	if err == nil {
 		err = json.Unmarshal(b, &list)
 	}
@@ -324,7 +324,7 @@ func blockingReceivers(v *fsm.View) []string {
 
 // Problems names the apps of the RIC inventory that once requested a table from this node, and are unreachable now.
 func (m *Manager) Problems() []string {
-	v := m.cfg.Group.View()
+	v := m.cfg.Cluster.View()
 	var lost []string
 	for _, endpoint := range v.Routes.Facts.Programs() {
 		a, known := v.App(endpoint)

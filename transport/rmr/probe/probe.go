@@ -30,8 +30,8 @@ import (
 	"floe/transport/rmr/internal/reach"
 )
 
-// Group is the part of the cluster that a [Prober] needs. *cluster.Node implements it.
-type Group interface {
+// Cluster is the part of the cluster that a [Prober] needs. *cluster.Node implements it.
+type Cluster interface {
 	ID() string
 	View() *fsm.View
 	Changed() <-chan struct{}
@@ -41,9 +41,9 @@ type Group interface {
 	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
 }
 
-// Config configures a [Prober]. Only Group is required.
+// Config configures a [Prober]. Only Cluster is required.
 type Config struct {
-	Group Group
+	Cluster Cluster
 	// Looks makes this node probe and vote on withdrawals. If it is false, the node acts only while it is the leader: it
 	// evaluates other nodes' reports, and probes for [Prober.ReceiverProblems].
 	Looks bool
@@ -146,11 +146,11 @@ func (p *Prober) Run(ctx context.Context) error {
 
 // sleep waits for a report or a state change if this node has nothing to probe or decide.
 func (p *Prober) sleep(ctx context.Context) {
-	changed := p.config.Group.Changed()
+	changed := p.config.Cluster.Changed()
 	if p.config.Looks {
 		return
 	}
-	if v := p.config.Group.View(); len(v.Distribution.Dead) > 0 || len(v.Routes.Facts.Unreachable()) > 0 {
+	if v := p.config.Cluster.View(); len(v.Distribution.Dead) > 0 || len(v.Routes.Facts.Unreachable()) > 0 {
 		return
 	}
 	if idle := p.dropIdleTally(); idle {
@@ -184,7 +184,7 @@ func (p *Prober) repeat(ctx context.Context, do func(context.Context) time.Durat
 func (p *Prober) updateMembers() *members {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v := p.config.Group.View()
+	v := p.config.Cluster.View()
 	hasReports := p.tally != nil && len(p.tally.reports) > 0
 	if !p.config.Looks && !hasReports && len(v.Distribution.Dead) == 0 {
 		p.members = &members{}
@@ -199,7 +199,7 @@ func (p *Prober) updateMembers() *members {
 // probeAll probes every member and every unconnected receiver once, and returns the minimum duration of the round.
 func (p *Prober) probeAll(ctx context.Context) time.Duration {
 	var members []string
-	if !p.config.Group.View().Distribution.Copy {
+	if !p.config.Cluster.View().Distribution.Copy {
 		members = p.updateMembers().endpoints
 	}
 	receivers := p.currentReceivers()
@@ -220,12 +220,12 @@ func (p *Prober) dropOldEvidence() {
 }
 
 func (p *Prober) sendReport(ctx context.Context) {
-	leader := p.config.Group.LeaderID()
+	leader := p.config.Cluster.LeaderID()
 	if !p.config.Looks || leader == "" {
 		return
 	}
 	r := p.report()
-	if leader == p.config.Group.ID() {
+	if leader == p.config.Cluster.ID() {
 		p.receive(leader, r)
 		return
 	}
@@ -233,7 +233,7 @@ func (p *Prober) sendReport(ctx context.Context) {
 	if err == nil {
 		limited, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		_, err = p.config.Group.Call(limited, leader, Method, body)
+		_, err = p.config.Cluster.Call(limited, leader, Method, body)
 	}
 	if err != nil {
 		p.log.Debug("cannot report dead endpoints to the leader", "leader", leader, "error", err)
@@ -272,7 +272,7 @@ func (p *Prober) decide(ctx context.Context) {
 func (p *Prober) commit(ctx context.Context, op fsm.Op) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	_, err := p.config.Group.Propose(ctx, op, "probe")
+	_, err := p.config.Cluster.Propose(ctx, op, "probe")
 	if err != nil {
 		p.log.Debug("cannot commit the probe results", "error", err)
 	}
@@ -300,14 +300,14 @@ func (p *Prober) verdict() fsm.SetProbed {
 	defer p.mu.Unlock()
 	now := time.Now()
 	p.dropOldEvidence()
-	if !p.config.Group.IsLeader() || now.Before(p.since) {
+	if !p.config.Cluster.IsLeader() || now.Before(p.since) {
 		p.tally, p.problem = nil, ""
 		return fsm.SetProbed{}
 	}
 	if p.tally == nil {
 		p.tally = &tally{since: now, reports: map[string]timedReport{}}
 	}
-	v := p.config.Group.View()
+	v := p.config.Cluster.View()
 	op, problem := p.tally.decide(p.members, v.Distribution.Dead, len(v.Members), now)
 	if problem != "" && problem != p.problem {
 		p.log.Warn(problem)

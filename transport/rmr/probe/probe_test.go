@@ -55,7 +55,7 @@ func (g *testCluster) propose(t *testing.T, op fsm.Op) {
 	}
 }
 
-// node implements Group. n1 is the leader.
+// node implements Cluster. n1 is the leader.
 type node struct {
 	*testCluster
 	id string
@@ -77,7 +77,7 @@ func (g *testCluster) run(t *testing.T, ids ...string) {
 func (g *testCluster) addProbers(t *testing.T, ids ...string) {
 	for _, id := range ids {
 		g.propose(t, fsm.SetMember{Member: fsm.Member{ID: id}})
-		g.probers[id] = New(Config{Group: node{g, id}, Looks: true})
+		g.probers[id] = New(Config{Cluster: node{g, id}, Looks: true})
 		g.probers[id].observer.Dial = memnet.For(t).DialContext
 	}
 }
@@ -289,7 +289,7 @@ func tableOf(t *testing.T, text string) *routing.Table {
 // A leader without --probe uses the reports of other nodes, and does not scan the table before the first one.
 func TestLeaderWithoutProbingUsesOtherReports(t *testing.T) {
 	g := newTestCluster(t, "mse|1|-1|a:1,b:1\n")
-	leader := New(Config{Group: node{g, "n1"}})
+	leader := New(Config{Cluster: node{g, "n1"}})
 	g.probers["n1"] = leader
 	leader.verdict()
 	if m := leader.updateMembers(); len(m.endpoints) != 0 {

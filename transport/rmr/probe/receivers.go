@@ -31,7 +31,7 @@ type receivers struct {
 // currentReceivers returns the receivers to observe. In standby there are none, so that the table can be compared with
 // rtmgr's.
 func (p *Prober) currentReceivers() receivers {
-	v := p.config.Group.View()
+	v := p.config.Cluster.View()
 	if v.Distribution.Standby || v.Distribution.Copy {
 		return receivers{}
 	}
@@ -61,7 +61,7 @@ func (p *Prober) silentReceivers(now time.Time) (silent []string) {
 	}
 	candidates := r.withdrawable
 	if now.Sub(p.cutOff) < reportTTL {
-		candidates = p.config.Group.View().Routes.Facts.Unreachable()
+		candidates = p.config.Cluster.View().Routes.Facts.Unreachable()
 	}
 	for _, e := range candidates {
 		if p.observer.State(e).Silent() {
@@ -93,9 +93,9 @@ func (p *Prober) probeE2TsIfInDoubt(ctx context.Context, r receivers) {
 // no connection to a route manager: a firewall may close their data ports to floe, and probes would fill the backlog of
 // a paused process.
 func (p *Prober) probeForStatus(ctx context.Context) time.Duration {
-	changed := p.config.Group.Changed()
+	changed := p.config.Cluster.Changed()
 	var endpoints []string
-	if p.config.Group.IsLeader() {
+	if p.config.Cluster.IsLeader() {
 		endpoints = p.currentReceivers().all
 	}
 	if len(endpoints) > 0 && p.Connected != nil {
@@ -103,7 +103,7 @@ func (p *Prober) probeForStatus(ctx context.Context) time.Duration {
 		endpoints = slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return connected[e] })
 	}
 	p.observer.Round(ctx, statusTimeout, endpoints)
-	if p.config.Group.View().Routes.Facts.Empty() {
+	if p.config.Cluster.View().Routes.Facts.Empty() {
 		wake.On(ctx, changed)
 	}
 	return max(statusEvery, minRound(len(endpoints)))
@@ -114,10 +114,10 @@ func (p *Prober) probeForStatus(ctx context.Context) time.Duration {
 //
 // The trace's ownerProblems finds endpoints in these texts, between spaces, commas and semicolons.
 func (p *Prober) ReceiverProblems() []string {
-	if !p.config.Group.IsLeader() {
+	if !p.config.Cluster.IsLeader() {
 		return nil
 	}
-	withdrawn := p.config.Group.View().Routes.Facts.Unreachable()
+	withdrawn := p.config.Cluster.View().Routes.Facts.Unreachable()
 	var failing []string
 	for _, endpoint := range p.currentReceivers().all {
 		if state := p.observer.State(endpoint); state.Failing() && !slices.Contains(withdrawn, endpoint) {
@@ -159,7 +159,7 @@ func (p *Prober) copiesVerdict() (silent []string, changed bool) {
 	if p.tally == nil {
 		return nil, false
 	}
-	v := p.config.Group.View()
+	v := p.config.Cluster.View()
 	withdrawn := v.Routes.Facts.Unreachable()
 	if len(withdrawn) == 0 && len(p.tally.reports) == 0 {
 		return nil, false // saves listing the receivers

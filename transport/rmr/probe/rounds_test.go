@@ -59,7 +59,7 @@ func TestOnlyTheLeaderNamesReceiversEvenInAnOlderCluster(t *testing.T) {
 		time.Sleep(time.Second)
 		for id, p := range g.probers {
 			got := p.ReceiverProblems()
-			if named := len(got) > 0; named != p.config.Group.IsLeader() {
+			if named := len(got) > 0; named != p.config.Cluster.IsLeader() {
 				t.Errorf("problems of %s = %q", id, got)
 			}
 		}
@@ -81,7 +81,7 @@ func TestProberWithoutWorkSleeps(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, "mse|1|-1|x:1\n")
 		group := &watchedGroup{node: node{g, "n1"}}
-		g.probers["n1"] = New(Config{Group: group})
+		g.probers["n1"] = New(Config{Cluster: group})
 		g.start(t)
 		time.Sleep(time.Minute)
 		group.reads.Store(0)

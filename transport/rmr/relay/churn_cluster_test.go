@@ -30,7 +30,7 @@ type ric struct {
 	byName, byAddress, owners map[string]string
 }
 
-// ricNode runs a route manager and a relay. It implements manager.Group.
+// ricNode runs a route manager and a relay. It implements manager.Cluster.
 type ricNode struct {
 	*ric
 	id       string
@@ -64,8 +64,8 @@ func newRIC(t *testing.T, l *lan, name string, number int) *ric {
 }
 
 func (n *ricNode) start() {
-	m := manager.New(manager.Config{Group: n, Dial: n.host.DialContext})
-	r := relay.New(relay.Config{Group: n, Source: n.host.ip + ":4560"})
+	m := manager.New(manager.Config{Cluster: n, Dial: n.host.DialContext})
+	r := relay.New(relay.Config{Cluster: n, Source: n.host.ip + ":4560"})
 	r.SetDial(n.host.DialContext)
 
 	var running sync.WaitGroup

@@ -133,7 +133,7 @@ func (w *churn) settle() {
 
 func (w *churn) check() {
 	for _, c := range w.rics {
-		server := fakenode.NewServer(http.Config{Group: c, Apps: c})
+		server := fakenode.NewServer(http.Config{Cluster: c, Apps: c})
 		for _, p := range w.running {
 			if p.ric == c {
 				w.checkRoutes(p, apitest.Client{Handler: server.Handler()})

@@ -13,9 +13,9 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// Group gives the relay access to the local replica of the cluster's state, and to the other nodes for detours.
+// Cluster gives the relay access to the local replica of the cluster's state, and to the other nodes for detours.
 // *cluster.Node implements it.
-type Group interface {
+type Cluster interface {
 	// View returns the current state.
 	View() *fsm.View
 	// Changed returns a channel that is closed at the state's next change.
@@ -25,9 +25,9 @@ type Group interface {
 	Handle(method string, handler func(ctx context.Context, from string, body []byte) ([]byte, error))
 }
 
-// Config configures a [Relay]. Only Group is required.
+// Config configures a [Relay]. Only Cluster is required.
 type Config struct {
-	Group Group
+	Cluster Cluster
 	// Publish turns a message into an event on a topic that its route names. It must not block, and must copy anything
 	// that it keeps of m. On failure it returns false with NoTopic or TooLarge. If Publish is nil, no topic exists.
 	Publish func(topic string, m *proto.Message) (Reason, bool)

@@ -36,7 +36,7 @@ type detour struct {
 
 // findDetour returns a detour through the first voter that reaches the endpoint, or nil. dialErr is this node's failure.
 func (e *endpoint) findDetour(dialErr error) *detour {
-	r, v := e.relay, e.relay.cfg.Group.View()
+	r, v := e.relay, e.relay.cfg.Cluster.View()
 	if !allowsDetour(dialErr) {
 		return nil
 	}
@@ -44,12 +44,12 @@ func (e *endpoint) findDetour(dialErr error) *detour {
 	defer cancel()
 	var voters []string
 	for _, s := range v.Servers {
-		if s.Voter && s.ID != r.cfg.Group.ID() {
+		if s.Voter && s.ID != r.cfg.Cluster.ID() {
 			voters = append(voters, s.ID)
 		}
 	}
 	node, found := reach.First(ctx, voters, func(ctx context.Context, node string) bool {
-		_, err := r.cfg.Group.Call(ctx, node, reachMethod, []byte(e.name))
+		_, err := r.cfg.Cluster.Call(ctx, node, reachMethod, []byte(e.name))
 		return err == nil
 	})
 	if !found {
@@ -80,7 +80,7 @@ func (d *detour) Write(frames []byte) (int, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.ConnectTimeout)
 	defer cancel()
-	refusal, err := r.cfg.Group.Call(ctx, d.node, forwardMethod, slices.Concat([]byte(d.endpoint.name+"\n"), frames))
+	refusal, err := r.cfg.Cluster.Call(ctx, d.node, forwardMethod, slices.Concat([]byte(d.endpoint.name+"\n"), frames))
 	var unsent interface{ NotSent() bool }
 	switch {
 	case len(refusal) > 0:

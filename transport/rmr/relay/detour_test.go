@@ -79,7 +79,7 @@ func startVoters(t *testing.T, receiver string) (voters []*voter) {
 	for _, s := range servers {
 		v := &voter{group: g, id: string(s.ID), handlers: handlers}
 		v.cut.Store(v.id != "n3")
-		v.relay = relay.New(relay.Config{Group: v})
+		v.relay = relay.New(relay.Config{Cluster: v})
 		v.relay.SetDial(func(ctx context.Context, network, address string) (net.Conn, error) {
 			if v.cut.Load() {
 				to, _ := net.ResolveTCPAddr(network, address)

@@ -4,7 +4,7 @@
 // [Relay.Serve] accepts messages for any destination, and [Relay.ServeTopics] for topics only. [Relay.Send] sends
 // messages that this node creates.
 //
-//	r := relay.New(relay.Config{Group: group, Publish: publish, Source: "floe1:4560"})
+//	r := relay.New(relay.Config{Cluster: node, Publish: publish, Source: "floe1:4560"})
 //	go r.Serve(listener)
 //	...
 //	err := r.Shutdown(ctx)

@@ -118,7 +118,7 @@ func TestRoutingAllocatesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := New(Config{Group: g, Queue: 1})
+	r := New(Config{Cluster: g, Queue: 1})
 	defer func() {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel() // do not wait for the queues to drain
@@ -202,7 +202,7 @@ func TestOriginOfAppsThatShareAnAddress(t *testing.T) {
 
 // If a new link exists when a write fails, the failed writer flushes the unwritten frames to it.
 func TestOutboxResumesOnNewLinkAfterWriteError(t *testing.T) {
-	r := New(Config{Group: fakecluster.New(fsm.New(fsm.Config{}))})
+	r := New(Config{Cluster: fakecluster.New(fsm.New(fsm.Config{}))})
 	defer func() { _ = r.Shutdown(t.Context()) }()
 	o := newOutbox(r, 10, 1<<20)
 	o.disconnected, o.unlinked = func(*link, error) {}, func() {}

@@ -86,7 +86,7 @@ func startOn(t testing.TB, cfg relay.Config, messages, topics net.Listener) *nod
 	t.Helper()
 	n := &node{group: newGroup(t), topics: newTopics()}
 	n.rmr, n.rmrTopics = messages.Addr().String(), topics.Addr().String()
-	cfg.Group, cfg.Publish, cfg.Source = n.group, n.topics.publish, n.rmr
+	cfg.Cluster, cfg.Publish, cfg.Source = n.group, n.topics.publish, n.rmr
 	n.Relay = newRelay(t, cfg)
 	var wg sync.WaitGroup
 	var counts socket.Peers // wrap the listeners as a real node does

@@ -68,7 +68,7 @@ type Relay struct {
 	past      Counts // total counts of closed outboxes
 }
 
-// New returns a Relay that follows the route table of cfg.Group. Call [Relay.Shutdown] when done.
+// New returns a Relay that follows the route table of cfg.Cluster. Call [Relay.Shutdown] when done.
 func New(cfg Config) *Relay {
 	cfg = cfg.withDefaults()
 	r := &Relay{
@@ -89,8 +89,8 @@ func New(cfg Config) *Relay {
 	r.current.Store(&snapshot{})
 	r.tick()
 	r.update()
-	cfg.Group.Handle(reachMethod, r.handleReach)
-	cfg.Group.Handle(forwardMethod, r.handleForward)
+	cfg.Cluster.Handle(reachMethod, r.handleReach)
+	cfg.Cluster.Handle(forwardMethod, r.handleForward)
 	r.wg.Go(r.watch)
 	r.wg.Go(r.maintain)
 	return r

@@ -58,7 +58,7 @@ func (d *flushList) flush() {
 type originKey struct{ src, srcIP string }
 
 func newRouter(r *Relay, m mode, d *flushList) *router {
-	t := &router{relay: r, mode: m, flushes: d, authorizer: auth.Authorizer{Group: r.cfg.Group, Optional: true}}
+	t := &router{relay: r, mode: m, flushes: d, authorizer: auth.Authorizer{Cluster: r.cfg.Cluster, Optional: true}}
 	t.health = t.memberHealth
 	return t
 }

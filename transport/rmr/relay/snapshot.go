@@ -49,7 +49,7 @@ func (s *snapshot) isDead(endpoint string) bool {
 // routed by the older table, MEID map or grants.
 func (r *Relay) newest() *snapshot {
 	s := r.current.Load()
-	if v := r.cfg.Group.View(); s.version == v.TableVersion() && s.grants == v.Grants {
+	if v := r.cfg.Cluster.View(); s.version == v.TableVersion() && s.grants == v.Grants {
 		return s
 	}
 	r.update()
@@ -59,7 +59,7 @@ func (r *Relay) newest() *snapshot {
 // watch keeps the snapshot current even while no messages arrive.
 func (r *Relay) watch() {
 	for {
-		changed := r.cfg.Group.Changed()
+		changed := r.cfg.Cluster.Changed()
 		r.update()
 		if !wake.On(r.ctx, changed) {
 			return
@@ -72,7 +72,7 @@ func (r *Relay) update() {
 	r.updating.Lock()
 	defer r.updating.Unlock()
 	old := r.current.Load()
-	s := compile(r.cfg.Group.View(), old)
+	s := compile(r.cfg.Cluster.View(), old)
 	if s.apps != old.apps && r.inUse() {
 		s.apps.indexed() // build the index here instead of on the data path
 	}

@@ -45,7 +45,7 @@ func TestAllCopiesOfMessageUseOneTableVersion(t *testing.T) {
 		return 0, true
 	}
 	g := newGroup(t)
-	r := newRelay(t, relay.Config{Group: g, Publish: publish, Queue: messages, QueueBytes: 1 << 30})
+	r := newRelay(t, relay.Config{Cluster: g, Publish: publish, Queue: messages, QueueBytes: 1 << 30})
 	l := listen(t)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -152,7 +152,7 @@ func TestMessageUsesNewestTable(t *testing.T) { memnet.Test(t, testMessageUsesNe
 
 func testMessageUsesNewestTable(t *testing.T) {
 	g := newGroup(t)
-	r := newRelay(t, relay.Config{Group: unnotifiedGroup{g}, Source: "127.0.0.1:1"})
+	r := newRelay(t, relay.Config{Cluster: unnotifiedGroup{g}, Source: "127.0.0.1:1"})
 	defer func() { _ = r.Shutdown(within(t)) }()
 	m := proto.Message{Type: 7, SubID: proto.NoSubID}
 	if err := r.Send(&m); err == nil {

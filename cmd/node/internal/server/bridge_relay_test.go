@@ -42,8 +42,8 @@ func TestEventsAndMessagesThroughTheRelay(t *testing.T) {
 			{Verb: routing.Route, MType: 1007, SubID: 3, Groups: [][]string{{"topic:a"}, {atApp.Addr().String()}}},
 		}}}})
 	b := &bridge{limit: 1 << 20}
-	hub := delivery.New(delivery.Config{Group: g, Messages: b.sendAsMessage})
-	r := relay.New(relay.Config{Group: g, Publish: b.arrive, Source: "floe:4560"})
+	hub := delivery.New(delivery.Config{Cluster: g, Messages: b.sendAsMessage})
+	r := relay.New(relay.Config{Cluster: g, Publish: b.arrive, Source: "floe:4560"})
 	b.send, b.deliver = r.Send, hub.DeliverMessage
 	events := make(chan string, 10)
 	hub.Tap(channelTap{events: events})

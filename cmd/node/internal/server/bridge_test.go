@@ -155,7 +155,7 @@ func TestBridgeBetweenHubAndMessages(t *testing.T) {
 		fsm.Link{From: "a", Remote: &seven, Cost: 2}, fsm.Link{From: "b", Remote: &seven})
 	var sent []string
 	b := &bridge{limit: 100, send: func(m *rmr.Message) error { sent = append(sent, string(m.Payload)); return nil }}
-	hub := delivery.New(delivery.Config{Group: g, Messages: b.sendAsMessage})
+	hub := delivery.New(delivery.Config{Cluster: g, Messages: b.sendAsMessage})
 	b.deliver = hub.DeliverMessage
 	tap := &recordingTap{}
 	hub.Tap(tap)

@@ -53,7 +53,7 @@ func (n *Node) makeDelivery() error {
 		LinkMessageSizeMax: o.LinkMessageSizeMax, QueueMemory: int(memory), Listeners: n.sockets.iceAddresses(),
 	})
 	n.hub = delivery.New(delivery.Config{
-		Node: n.cluster.ID(), Group: n.cluster, Opener: openers{n.sender, n}, Confirm: askVoters(n.cluster), Messages: n.bridge.sendAsMessage,
+		Node: n.cluster.ID(), Cluster: n.cluster, Opener: openers{n.sender, n}, Confirm: askVoters(n.cluster), Messages: n.bridge.sendAsMessage,
 		Log:      n.log.Named("delivery"),
 		Presence: n.presence, Ping: n.sender.Ping,
 		Workers:  func(topic, group string) int { return n.native.Workers(topic, group) },

@@ -30,7 +30,7 @@ const EncryptLinksHint = "encryption needs TLS and --clusters-ca on all nodes of
 func (n *Node) makeFederation() error {
 	n.dedupe = client.NewDedupe(0)
 	config := federation.Config{
-		Group: n.cluster, Node: n.cluster.ID(), LinkProxy: n.linkProxy, Secure: n.secureProxy,
+		Cluster: n.cluster, Node: n.cluster.ID(), LinkProxy: n.linkProxy, Secure: n.secureProxy,
 		MessageSizeMax: n.options.MessageSizeMax,
 		Propose:        n.cluster.Propose, LookupHost: resolve.Host,
 		Connect: n.port.Client().Connect, Redial: n.port.Client().Redial,

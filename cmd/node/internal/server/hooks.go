@@ -57,7 +57,7 @@ type Parts struct {
 	Cluster *cluster.Node
 	Port    *wire.Port
 	Hub     *delivery.Hub
-	Ice     *ice.Face
+	Ice     *ice.Service
 	Sender  *client.Client
 	Log     hclog.InterceptLogger
 	// Propose makes a change, and writes it to the audit log.

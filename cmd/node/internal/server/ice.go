@@ -96,7 +96,7 @@ func (n *Node) makeIce() error {
 		group.propose = o.Hooks.Propose
 	}
 	n.ice, err = ice.New(ice.Config{
-		Node: n.cluster.ID(), Group: group, Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
+		Node: n.cluster.ID(), Cluster: group, Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
 		Caller: n.sender, Dedupe: n.dedupe, InOrder: n.dedupe.InOrder, Failing: n.subscriberFails, Adapter: adapter,
 		Standing: &n.standing, Removed: n.standing.refuses(standing.Routing),
 		PublishEndpoints: n.sockets.published[ice.PublishListener],

@@ -21,7 +21,7 @@ const (
 func (n *Node) makeNATS() error {
 	o := n.options
 	config := nats.Config{
-		Node: n.cluster.ID(), Group: n.cluster, Native: n.native, Standing: &n.standing, Denied: n.denials.of("nats"),
+		Node: n.cluster.ID(), Cluster: n.cluster, Native: n.native, Standing: &n.standing, Denied: n.denials.of("nats"),
 		MaxPayload: o.MessageSizeMax, SendTimeout: o.SendTimeout, Log: n.log.Named("nats"), Audit: n.audit,
 		MaxConnections: n.natsLimit(), MaxPerAddress: o.NATS.MaxPerAddress, HideAddresses: o.NATS.Published == "off",
 		RoomElsewhere: n.room.Elsewhere,

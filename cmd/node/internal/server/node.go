@@ -64,7 +64,7 @@ type Node struct {
 	counter     *discard.Counter
 	presence    *presence.Watch
 	keeper      *credentials.Keeper
-	ice         *ice.Face
+	ice         *ice.Service
 	native      *native.Native
 	nats        *nats.Server
 	bridge      bridge
@@ -250,7 +250,7 @@ func (n *Node) makeHTTP() error {
 	peerAddress, _ := n.cluster.PeerAddress(n.cluster.ID()) // a node knows its own
 	n.http = http.New(http.Config{
 		TLS:      n.httpTLS(),
-		Group:    n.audited(),
+		Cluster:  n.audited(),
 		Audit:    n.audit,
 		Denied:   n.denials.of("http"),
 		Nodes:    nodesAPI{n},
@@ -268,7 +268,7 @@ func (n *Node) makeHTTP() error {
 		Failed:   n.hub.FailedDir(),
 		Backlogs: backlogsAPI{n},
 		Natives:  n.native,
-		Cluster:  trafficAPI{n},
+		Traffic:  trafficAPI{n},
 		Clients:  n.directory,
 		Apps:     appsFace{n.manager},
 		Log:      n.log.Named("http"),
@@ -303,7 +303,7 @@ func (n *Node) makeNative() error {
 	o := n.options
 	n.native = native.New(native.Config{
 		Node:           n.cluster.ID(),
-		Group:          n.cluster,
+		Cluster:        n.cluster,
 		Hub:            n.hub,
 		Open:           n.openEvents,
 		OnStall:        onStall,

@@ -37,5 +37,5 @@ var (
 	_ interface{ CloseRead() error }  = (*socket.Conn)(nil)
 
 	// The protocol adapters.
-	_ iceserver.Replicated = (*ice.Face)(nil)
+	_ iceserver.Replicated = (*ice.Service)(nil)
 )

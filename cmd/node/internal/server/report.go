@@ -98,7 +98,7 @@ func (n *Node) nodeTraffic() http.NodeTraffic {
 	return t
 }
 
-// trafficAPI implements http.Cluster.
+// trafficAPI implements http.Traffic.
 type trafficAPI struct{ *Node }
 
 // Traffic returns the counters of each node, and the ids of the nodes that did not respond.

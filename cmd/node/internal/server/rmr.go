@@ -41,13 +41,13 @@ type RMRConfig struct {
 // makeRMR creates the components for RMR applications: the message relay, the route manager and the endpoint prober.
 func (n *Node) makeRMR() error {
 	n.prober = probe.New(probe.Config{
-		Group: n.cluster, Presence: n.presence, Looks: n.options.Probe, Log: n.log.Named("probe"),
+		Cluster: n.cluster, Presence: n.presence, Looks: n.options.Probe, Log: n.log.Named("probe"),
 	})
 	n.prober.Connected = func(ctx context.Context) map[string]bool { return n.manager.Connected(ctx) }
 	n.cluster.Handle(probe.Method, n.prober.Handle)
 	_, budget := n.budget.Memory()
 	n.relay = relay.New(relay.Config{
-		QueueMemory: budget / 4, Group: n.cluster, Publish: n.publishMessage, Denied: n.denials.of("rmr"),
+		QueueMemory: budget / 4, Cluster: n.cluster, Publish: n.publishMessage, Denied: n.denials.of("rmr"),
 		Source: firstOrNone(n.sockets.published["rmr"]), Access: n.options.messages, Log: n.log.Named("rmr"),
 		Conns: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress, Observer: n.prober.Observer(),
 	})
@@ -59,14 +59,14 @@ func (n *Node) makeRMR() error {
 	batched := n.audited()
 	batched.propose = manager.BatchProposals(n.cluster)
 	n.manager = manager.New(manager.Config{
-		Group: batched, Lease: timing.Election * 2, Standby: n.options.RTGStandby, Complete: n.options.RTGComplete,
+		Cluster: batched, Lease: timing.Election * 2, Standby: n.options.RTGStandby, Complete: n.options.RTGComplete,
 		Member: func() bool { return n.standing.Now().Decide(standing.Routing) != standing.Refuse },
 		Chunk:  n.options.chunk(), Expire: n.options.AppExpire, KnownOnly: n.options.RTGKnownOnly,
 		Presence: n.presence, Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
 		Connections: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress, Observer: n.prober.Observer(),
 	})
 	n.files.routes = &filesync.Routes{
-		Path: n.options.RoutesFile, Limit: RoutesLimit, Group: n.audited(), Log: n.log,
+		Path: n.options.RoutesFile, Limit: RoutesLimit, Cluster: n.audited(), Log: n.log,
 		Options: routing.Options{RefuseReserved: n.options.RefuseReserved},
 	}
 	return nil
@@ -101,7 +101,7 @@ func (n *Node) makeNBI() error {
 	if err != nil {
 		return err
 	}
-	n.files.platform = &filesync.Platform{Path: n.options.NBIConfig, Config: file.Config, Group: n.audited(), Log: n.log}
+	n.files.platform = &filesync.Platform{Path: n.options.NBIConfig, Config: file.Config, Cluster: n.audited(), Log: n.log}
 	if info, err := os.Stat(n.options.NBIConfig); err == nil {
 		n.files.platform.Modified = info.ModTime()
 	}
@@ -114,11 +114,11 @@ func (n *Node) makeNBI() error {
 		urls.Target = "http://" + at[0] + "/ric/v1/handles/xapp-handle/"
 	}
 	n.sources = nbi.NewSources(nbi.SourcesConfig{
-		Group: n.audited(), URLs: urls, Leads: n.cluster.IsLeader, LeaderChanged: n.cluster.LeaderChanged,
+		Cluster: n.audited(), URLs: urls, Leads: n.cluster.IsLeader, LeaderChanged: n.cluster.LeaderChanged,
 		Presence: n.presence, Reachable: n.manager.Reachable, Expire: n.options.AppExpire, Log: n.log.Named("nbi"),
 	})
 	config := nbi.Config{
-		Group: n.audited(), Ready: n.cluster.Ready, Standing: &n.standing, Hosts: n.options.allowedHosts(),
+		Cluster: n.audited(), Ready: n.cluster.Ready, Standing: &n.standing, Hosts: n.options.allowedHosts(),
 		Log: n.log.Named("nbi"),
 	}
 	if target, err := url.Parse(urls.Target); err == nil {

@@ -29,7 +29,7 @@ const (
 
 // seedGroup is the part of the cluster that seed uses.
 type seedGroup interface {
-	routeload.Group
+	routeload.Cluster
 	Changed() <-chan struct{}
 }
 

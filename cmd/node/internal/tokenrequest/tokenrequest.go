@@ -62,14 +62,14 @@ func Await(ctx context.Context, dir string) (added bool, err error) {
 	return false, nil
 }
 
-// Group gives access to the replicated state.
-type Group interface {
+// Cluster gives access to the replicated state.
+type Cluster interface {
 	Read(ctx context.Context) (*fsm.View, error)
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 }
 
 // Serve commits the requests in a node's data directory until ctx is done.
-func Serve(ctx context.Context, dir string, g Group, log hclog.Logger) error {
+func Serve(ctx context.Context, dir string, g Cluster, log hclog.Logger) error {
 	failing := false
 	for running := true; running; running = wake.After(ctx, pollInterval) {
 		err := commit(ctx, dir, g)
@@ -81,7 +81,7 @@ func Serve(ctx context.Context, dir string, g Group, log hclog.Logger) error {
 	return nil
 }
 
-func commit(ctx context.Context, dir string, g Group) error {
+func commit(ctx context.Context, dir string, g Cluster) error {
 	r, err := read(dir)
 	if errors.Is(err, fs.ErrNotExist) || r.Refused != "" {
 		return nil

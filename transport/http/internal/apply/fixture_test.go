@@ -24,7 +24,7 @@ type fixture struct {
 func newFixture(t *testing.T, change ...func(*floehttp.Config)) *fixture {
 	t.Helper()
 	w := &fixture{group: apitest.NewGroup()}
-	config := floehttp.Config{Group: w.group}
+	config := floehttp.Config{Cluster: w.group}
 	for _, f := range change {
 		f(&config)
 	}

@@ -19,8 +19,8 @@ const (
 	syncTimeout  = time.Minute
 )
 
-// Group gives access to the replicated state. *cluster.Node implements it.
-type Group interface {
+// Cluster gives access to the replicated state. *cluster.Node implements it.
+type Cluster interface {
 	ID() string
 	View() *fsm.View
 	Read(ctx context.Context) (*fsm.View, error)
@@ -54,7 +54,7 @@ func isEdit(history fsm.File, now fsm.FileCopy) bool {
 
 // record adds a node's copy to the history. Call it after applying the change, so that a crash in between only repeats
 // the change.
-func record(ctx context.Context, g Group, history fsm.File, now fsm.FileCopy, applied bool) error {
+func record(ctx context.Context, g Cluster, history fsm.File, now fsm.FileCopy, applied bool) error {
 	if before, _ := history.Copy(now.Node); before.Sum == now.Sum {
 		return nil
 	}

@@ -59,7 +59,7 @@ var restarts = []struct {
 func TestOnlyEditsOfThePlatformApply(t *testing.T) {
 	s := newState(t)
 	for _, r := range restarts {
-		p := &Platform{Path: "f", Modified: time.Unix(r.modified, 0), Group: member{s, r.node}, Log: hclog.NewNullLogger(),
+		p := &Platform{Path: "f", Modified: time.Unix(r.modified, 0), Cluster: member{s, r.node}, Log: hclog.NewNullLogger(),
 			Config: derive.Config{MessageTypes: []derive.MessageType{{Name: r.file}}}}
 		p.Apply(t.Context())
 		if got := s.View().Routes.Facts.Config().MessageTypes[0].Name; got != r.want || (len(p.Problems()) == 0) != (r.file == r.want) {
@@ -68,8 +68,8 @@ func TestOnlyEditsOfThePlatformApply(t *testing.T) {
 	}
 }
 
-func newRoutes(t *testing.T, g Group) *Routes {
-	return &Routes{Path: filepath.Join(t.TempDir(), "routes"), Limit: 1000, Group: g, Log: hclog.NewNullLogger()}
+func newRoutes(t *testing.T, g Cluster) *Routes {
+	return &Routes{Path: filepath.Join(t.TempDir(), "routes"), Limit: 1000, Cluster: g, Log: hclog.NewNullLogger()}
 }
 
 func tableTo(host string) string { return "newrt|start\nmse|100|-1|" + host + ":1\nnewrt|end\n" }
@@ -86,7 +86,7 @@ func edit(t *testing.T, r *Routes, text string, modified int64, polls int) strin
 	for range polls {
 		r.step(t.Context())
 	}
-	return strings.TrimSuffix(strings.Join(r.Group.View().Routes.Loaded.Table.Endpoints(), ""), ":1")
+	return strings.TrimSuffix(strings.Join(r.Cluster.View().Routes.Loaded.Table.Endpoints(), ""), ":1")
 }
 
 func TestOnlyEditsOfTheRoutesApply(t *testing.T) {
@@ -148,7 +148,7 @@ func TestMisspelledNamesAreProblems(t *testing.T) {
 	if got := edit(t, r, "newrt|start\nmse|100|-1|a:1\nxse|101|-1|b:1\nnewrt|end\n", 1, 2); got != "a" || !strings.Contains(fmt.Sprint(r.Problems()), "xse") {
 		t.Errorf("%s is in force, problems %q", got, r.Problems())
 	}
-	p := &Platform{Path: "f", Group: g, Config: derive.Config{Components: make([]derive.Component, 1)}}
+	p := &Platform{Path: "f", Cluster: g, Config: derive.Config{Components: make([]derive.Component, 1)}}
 	if !strings.Contains(fmt.Sprint(p.Problems()), "no PlatformRoutes") {
 		t.Errorf("problems %q", p.Problems())
 	}

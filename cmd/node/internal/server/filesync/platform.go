@@ -21,7 +21,7 @@ type Platform struct {
 	Path     string // empty if there is no file
 	Modified time.Time
 	Config   derive.Config
-	Group    Group
+	Cluster  Cluster
 	Log      hclog.Logger
 
 	compared atomic.Bool
@@ -33,19 +33,19 @@ func (p *Platform) Apply(ctx context.Context) {
 }
 
 func (p *Platform) step(ctx context.Context) (done bool) {
-	v, err := p.Group.Read(ctx)
+	v, err := p.Cluster.Read(ctx)
 	if err != nil {
 		return false
 	}
 	content, _ := json.Marshal(p.Config) // cannot fail: only strings and numbers
-	now := fsm.FileCopy{Node: p.Group.ID(), Sum: checksum(content), Modified: p.Modified.UnixNano()}
+	now := fsm.FileCopy{Node: p.Cluster.ID(), Sum: checksum(content), Modified: p.Modified.UnixNano()}
 	history := v.File(platformFile)
 	// A node's first file is not an edit, because it may be older than an imported configuration.
 	_, readBefore := history.Copy(now.Node)
 	apply := v.Routes.Facts.Config().Empty() || readBefore && isEdit(history, now)
 	if apply {
 		op := fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetConfig, Config: &p.Config}}}
-		_, err := p.Group.Propose(ctx, op, platformFile)
+		_, err := p.Cluster.Propose(ctx, op, platformFile)
 		if errors.Is(err, fsm.ErrRoutes) {
 			p.Log.Warn("--nbi-config was refused", "error", err)
 			p.compared.Store(true)
@@ -56,7 +56,7 @@ func (p *Platform) step(ctx context.Context) (done bool) {
 		}
 	}
 	inForce := apply || p.Config.Same(v.Routes.Facts.Config())
-	if record(ctx, p.Group, history, now, inForce) != nil {
+	if record(ctx, p.Cluster, history, now, inForce) != nil {
 		return false
 	}
 	p.compared.Store(true)
@@ -73,7 +73,7 @@ func (p *Platform) Problems() []string {
 	if len(p.Config.Components) > 0 && len(p.Config.Routes) == 0 {
 		return []string{fmt.Sprintf("--nbi-config %s has PlatformComponents but no PlatformRoutes: check the spelling", p.Path)}
 	}
-	if !p.compared.Load() || p.Config.Same(p.Group.View().Routes.Facts.Config()) {
+	if !p.compared.Load() || p.Config.Same(p.Cluster.View().Routes.Facts.Config()) {
 		return nil
 	}
 	return []string{fmt.Sprintf("--nbi-config %s differs from the configuration in force: restart this node with the current file, or apply this one with floe import rtmgr FILE", p.Path)}

@@ -31,7 +31,7 @@ type Routes struct {
 	Path    string // empty if there is no file
 	Limit   int64  // bytes
 	Options routing.Options
-	Group   Group
+	Cluster Cluster
 	Log     hclog.Logger
 
 	file    *routeText // the version that was read last
@@ -131,8 +131,8 @@ func (r *Routes) read() error {
 
 // sync loads the file if it was edited, and returns why it is not in force.
 func (r *Routes) sync(ctx context.Context) error {
-	f, v := r.file, r.Group.View()
-	if recorded, _ := v.File(routesFile).Copy(r.Group.ID()); f.err == nil && recorded.Sum != f.sum {
+	f, v := r.file, r.Cluster.View()
+	if recorded, _ := v.File(routesFile).Copy(r.Cluster.ID()); f.err == nil && recorded.Sum != f.sum {
 		switch err := r.load(ctx); {
 		case errors.Is(err, fsm.ErrRoutes):
 			f.err = err
@@ -141,7 +141,7 @@ func (r *Routes) sync(ctx context.Context) error {
 		case err != nil:
 			return err
 		}
-		v = r.Group.View()
+		v = r.Cluster.View()
 	}
 	if f.err != nil {
 		return fmt.Errorf("not loaded: %w", f.err)
@@ -157,12 +157,12 @@ func (r *Routes) sync(ctx context.Context) error {
 }
 
 func (r *Routes) load(ctx context.Context) error {
-	v, err := r.Group.Read(ctx)
+	v, err := r.Cluster.Read(ctx)
 	if err != nil {
 		return err
 	}
 	history := v.File(routesFile)
-	now := fsm.FileCopy{Node: r.Group.ID(), Sum: r.file.sum, Modified: r.file.info.ModTime().UnixNano()}
+	now := fsm.FileCopy{Node: r.Cluster.ID(), Sum: r.file.sum, Modified: r.file.info.ModTime().UnixNano()}
 	edited := isEdit(history, now)
 	if edited {
 		result, err := r.loadOver(ctx, v.Routes)
@@ -172,15 +172,15 @@ func (r *Routes) load(ctx context.Context) error {
 		r.Log.Info("loaded --routes-file", "file", r.Path,
 			"routes", result.Routes, "meids", result.MEIDs, "version", result.Version)
 	}
-	return record(ctx, r.Group, history, now, edited)
+	return record(ctx, r.Cluster, history, now, edited)
 }
 
 // loadOver loads the file unless other routes have been loaded since the given state was read, so that a slow node does
 // not overwrite a later edit. Changes of derived routes do not count, as they may be frequent.
 func (r *Routes) loadOver(ctx context.Context, was fsm.Routes) (fsm.Result, error) {
-	loader, from := routeload.New(r.Group), routesFile+" "+r.Path
+	loader, from := routeload.New(r.Cluster), routesFile+" "+r.Path
 	result, err := loader.Load(ctx, r.file.update, fsm.AtVersion(was.Version), from)
-	if errors.Is(err, fsm.ErrRoutesChanged) && r.Group.View().Routes.LoadedAt == was.LoadedAt {
+	if errors.Is(err, fsm.ErrRoutesChanged) && r.Cluster.View().Routes.LoadedAt == was.LoadedAt {
 		return loader.Load(ctx, r.file.update, fsm.Condition{}, from)
 	}
 	return result, err

@@ -34,7 +34,7 @@ func TestMissingTopicIsCheckedWithLeader(t *testing.T) {
 		memnet.Run(t, c.name, func(t *testing.T) {
 			g := newGroup(t, "IceStorm")
 			g.ahead = []fsm.Op{fsm.CreateTopic{Name: "late"}, subscription("late", "s", "x")}
-			f := startFace(t, g, nil)
+			f := startService(t, g, nil)
 			r := f.dial(t).call(c.target, c.op, c.mode, c.params)
 			if got := r.Err() == nil; got != c.ok {
 				t.Errorf("got %v", r.Err())
@@ -48,7 +48,7 @@ func TestOnewayEventsWaitForTheTopic(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t, "IceStorm")
 		g.ahead = makeTopics("late")
-		f := startFace(t, g, nil)
+		f := startService(t, g, nil)
 		c := f.dial(t)
 		var b []byte
 		for i := range 5 {
@@ -65,10 +65,10 @@ func TestOnewayEventsWaitForTheTopic(t *testing.T) {
 	})
 }
 
-// Without a leader the local replica decides, and requests from the same read share one Group.Read.
+// Without a leader the local replica decides, and requests from the same read share one Cluster.Read.
 func TestPipelinedMissesShareOneLeaderRead(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm"), nil)
+		f := startService(t, newGroup(t, "IceStorm"), nil)
 		f.group.Fail(errNoQuorum)
 		c := f.dial(t)
 		var b []byte
@@ -89,7 +89,7 @@ func TestPipelinedMissesShareOneLeaderRead(t *testing.T) {
 
 func TestDestroyedTopicRejectsEvents(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
+		f := startService(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c := f.dial(t)
 		publisher := obj("IceStorm", "a.publish")
 		if r := c.call(publisher, "tick", 0, nil); r.Err() != nil {
@@ -114,7 +114,7 @@ func TestTopicNamesMayResembleObjectNames(t *testing.T) {
 		for _, n := range names {
 			g.must(t, subscription(n, "c/d", "s.publish.t"))
 		}
-		f := startFace(t, g, nil)
+		f := startService(t, g, nil)
 		c := f.dial(t)
 		for _, n := range names {
 			d := c.result(obj("IceStorm", "topic."+n), "getName", proto.ModeIdempotent, nil)
@@ -133,7 +133,7 @@ func TestTopicNamesMayResembleObjectNames(t *testing.T) {
 
 func TestProposalRecordsClientAddress(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := startFace(t, newGroup(t, "IceStorm"), nil)
+		f := startService(t, newGroup(t, "IceStorm"), nil)
 		c := f.dial(t)
 		c.result(manager, "create", 0, str("a"))
 		if got, want := f.group.Proposals()[0].From, "ice "+c.conn.LocalAddr().String(); got != want {
@@ -143,7 +143,7 @@ func TestProposalRecordsClientAddress(t *testing.T) {
 }
 
 func TestServeAfterShutdownReturnsErrClosed(t *testing.T) {
-	f, err := New(Config{Group: newGroup(t, "IceStorm")})
+	f, err := New(Config{Cluster: newGroup(t, "IceStorm")})
 	if err != nil {
 		t.Fatal(err)
 	}

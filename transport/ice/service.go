@@ -1,8 +1,8 @@
 // Package ice implements the objects of an IceStorm service, so that unmodified Ice applications and icestormadmin can
-// use a floe cluster. Start with [Face] and [Face.Locate]; DESIGN.md has the invariants.
+// use a floe cluster. Start with [Service] and [Service.Locate]; DESIGN.md has the invariants.
 //
 // The objects run on package server: the TopicManager, topics, publishers, link objects, the Finder, the Node object
-// behind "icestormadmin replica", and a locator. They make changes through [Group], read from its local replica, and
+// behind "icestormadmin replica", and a locator. They make changes through [Cluster], read from its local replica, and
 // pass events to [Hub].
 //
 // # Consistency
@@ -38,12 +38,12 @@ import (
 	"floe/transport/standing"
 )
 
-// Config configures a [Face]. Group, Hub, Node and Endpoints are required.
+// Config configures a [Service]. Cluster, Hub, Node and Endpoints are required.
 type Config struct {
 	// Node is this node's id in the cluster.
 	Node string
-	// Group is the replicated state.
-	Group Group
+	// Cluster is the replicated state.
+	Cluster Cluster
 	// Hub receives the published events.
 	Hub Hub
 	// Endpoints are this node's advertised endpoints in Ice's string form, such as "tcp -h 10.0.0.1 -p 10000".
@@ -96,11 +96,11 @@ type Config struct {
 	Log hclog.Logger
 }
 
-// Face is the Ice protocol adapter: it serves IceStorm's objects. All methods are safe for concurrent use.
-type Face struct {
+// Service is the Ice protocol adapter: it serves IceStorm's objects. All methods are safe for concurrent use.
+type Service struct {
 	config    Config
 	log       hclog.Logger
-	group     Group
+	cluster   Cluster
 	hub       Hub
 	own       []proto.Endpoint
 	ownEvents []proto.Endpoint
@@ -121,10 +121,10 @@ type Face struct {
 	background  sync.WaitGroup
 }
 
-// New returns a Face without listeners. It keeps any configured adapters registered until Shutdown. It fails if an
+// New returns a Service without listeners. It keeps any configured adapters registered until Shutdown. It fails if an
 // endpoint cannot be parsed.
-func New(config Config) (*Face, error) {
-	f := &Face{config: config, log: config.Log, group: config.Group, hub: config.Hub}
+func New(config Config) (*Service, error) {
+	f := &Service{config: config, log: config.Log, cluster: config.Cluster, hub: config.Hub}
 	if f.log == nil {
 		f.log = hclog.NewNullLogger()
 	}
@@ -144,7 +144,7 @@ func New(config Config) (*Face, error) {
 	f.topicType = newTopicType()
 	config.Server.Objects, config.Server.Log = f, f.log
 	config.Server.Allow = f.authorize
-	config.Server.Authorizer = server.NewAuthorizer(config.Group, config.Certificates)
+	config.Server.Authorizer = server.NewAuthorizer(config.Cluster, config.Certificates)
 	config.Server.NewSession = func() server.Session { return new(delivery.Burst) }
 	f.servers[RoleAll] = server.New(config.Server)
 	f.servers[RoleManager] = f.newRoleServer(config.Server, RoleManager, &config.Manager)
@@ -157,13 +157,13 @@ func New(config Config) (*Face, error) {
 }
 
 // Serve accepts connections until Shutdown. It closes l.
-func (f *Face) Serve(l net.Listener, t server.Transport) error { return f.ServeRole(l, t, RoleAll) }
+func (f *Service) Serve(l net.Listener, t server.Transport) error { return f.ServeRole(l, t, RoleAll) }
 
 // ServePacket receives events as datagrams until Shutdown. It closes p.
-func (f *Face) ServePacket(p net.PacketConn) error { return f.ServePacketRole(p, RoleAll) }
+func (f *Service) ServePacket(p net.PacketConn) error { return f.ServePacketRole(p, RoleAll) }
 
 // Drain(true) closes all connections gracefully and sends new clients to other nodes. Drain(false) accepts them again.
-func (f *Face) Drain(on bool) {
+func (f *Service) Drain(on bool) {
 	for _, s := range f.servers {
 		s.Drain(on)
 	}
@@ -171,7 +171,7 @@ func (f *Face) Drain(on bool) {
 
 // Shutdown unregisters the adapters, completes the requests in flight, closes all connections gracefully and waits for
 // all goroutines. If ctx is done first, the remaining connections are aborted.
-func (f *Face) Shutdown(ctx context.Context) error {
+func (f *Service) Shutdown(ctx context.Context) error {
 	f.stop()
 	f.background.Wait()
 	var errs [roles]error
@@ -184,7 +184,7 @@ func (f *Face) Shutdown(ctx context.Context) error {
 }
 
 // Stats returns the statistics of every listener.
-func (f *Face) Stats() []server.Stats {
+func (f *Service) Stats() []server.Stats {
 	var all []server.Stats
 	for _, s := range f.servers {
 		all = append(all, s.Stats()...)
@@ -193,7 +193,7 @@ func (f *Face) Stats() []server.Stats {
 }
 
 // PublishedEndpoints returns this node's endpoints as strings, for the "ice" entry of its member addresses.
-func (f *Face) PublishedEndpoints() []string {
+func (f *Service) PublishedEndpoints() []string {
 	out := make([]string, len(f.own))
 	for i := range f.own {
 		out[i] = f.own[i].String()
@@ -202,21 +202,21 @@ func (f *Face) PublishedEndpoints() []string {
 }
 
 // propose applies op and converts any error to the exception for the client of r.
-func (f *Face) propose(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
+func (f *Service) propose(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
 	result, err := f.change(ctx, r, op)
 	return result, wireError(r, err)
 }
 
 // fresh returns a view that contains every change acknowledged before the call. It falls back to the local replica if
 // no leader responds in time.
-func (f *Face) fresh(ctx context.Context) *fsm.View {
-	if f.group.Impaired() != nil {
-		return f.group.View()
+func (f *Service) fresh(ctx context.Context) *fsm.View {
+	if f.cluster.Impaired() != nil {
+		return f.cluster.View()
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.config.ConfirmTimeout)
 	defer cancel()
-	if v, err := f.group.Read(ctx); err == nil {
+	if v, err := f.cluster.Read(ctx); err == nil {
 		return v
 	}
-	return f.group.View()
+	return f.cluster.View()
 }
