@@ -17,6 +17,7 @@ import (
 	"floe/cluster/logstore"
 	"floe/fsm"
 	"floe/scripts/floetest"
+	"floe/transport/http/api"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
 	"floe/transport/standing"
@@ -66,6 +67,11 @@ type posingNode struct {
 	pose *posing
 }
 
+type noSettings struct{}
+
+func (noSettings) List() []api.Setting   { return nil }
+func (noSettings) Set(api.Setting) error { return nil }
+
 func startPosingNode(t *testing.T) posingNode {
 	listen := map[string]string{}
 	for _, name := range []string{"peer", "http", "metrics", "ice", "nats", "rtg", "rmr", "rmr-topics", "nbi"} {
@@ -74,6 +80,7 @@ func startPosingNode(t *testing.T) posingNode {
 	node, err := New(Config{
 		DataDir: t.TempDir(), Bind: "127.0.0.1", Listen: listen, ClusterConfig: ClusterConfig{Timing: "lan"},
 		DeliveryConfig: DeliveryConfig{MessageSizeMax: 1 << 20, SendTimeout: time.Minute}, StopTimeout: time.Minute, LogOutput: io.Discard,
+		Settings: noSettings{},
 	})
 	if err != nil {
 		t.Fatal(err)
