@@ -81,7 +81,8 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 		return Removal{}, err
 	}
 	if r.ID == l.ID {
-		if err := l.TransferToBest(ctx); err != nil {
+		// The caller cancels once it hears of the next leader, which can be before this node does.
+		if err := l.TransferToBest(ctx); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 			return Removal{}, err
 		}
 		return Removal{}, rpc.ErrNotLeader // the caller retries at the new leader

@@ -2,6 +2,8 @@ package membership
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"io"
 	"testing"
 	"time"
@@ -167,5 +169,23 @@ func (d deposedUntil) Leads() bool { return time.Now().Before(d.from) || time.No
 func TestRemovalWithoutAnOperatorIsMarked(t *testing.T) {
 	for r, want := range map[RemoveRequest]bool{{Leave: true}: false, {Unplanned: true}: true, {replace: true}: true, {automatic: true}: true} {
 		equal(t, "unplanned", r.drop().Unplanned, want)
+	}
+}
+
+func TestRemovalOfTheLeaderIsRepeatedIfItsCallerHearsOfTheSuccessorFirst(t *testing.T) {
+	for cancels, want := range map[bool]string{true: rpc.CodeNotLeader, false: rpc.CodeUnchanged} {
+		run(t, fmt.Sprint(cancels), func(t *testing.T) {
+			ctx, cancel := context.WithCancel(within(t, time.Minute))
+			defer cancel()
+			c := newCluster(t, fsm.ProgramVersion, "vvv")
+			c.on["Offer"] = func() error {
+				if cancels {
+					cancel()
+				}
+				return context.Canceled
+			}
+			_, err := c.remove(ctx, RemoveRequest{ID: "n1"})
+			equal(t, "code", rpc.CodeOf(err), want)
+		})
 	}
 }
