@@ -48,7 +48,8 @@ federation:
   sourceRanges: []
   annotations: {}
 
-# An RMR route table (--set-file routes=FILE). Pods reload it without a restart. With secrets.tls, it requires allowFrom.
+# An RMR route table (--set-file routes=FILE). Pods reload it without a restart. With secrets.tls,
+# it requires allowFrom.
 routes: ""
 
 # Stand in for rtmgr: see values-ric.yaml. With secrets.tls, it requires allowFrom.
