@@ -37,7 +37,12 @@ func unpackCluster(t *testing.T, archive string) (*floetest.Cluster, string) {
 // wantSavedState checks that the nodes have the state of the fixture in dir, at the current cluster version.
 func wantSavedState(t *testing.T, dir string, nodes ...*floetest.Node) {
 	t.Helper()
-	awaitVersion(fsm.ProgramVersion, nodes...)
+	for _, n := range nodes { // not awaitVersion, because the process of a node may be an icebox
+		waitUntil(t, "current cluster version", func() bool {
+			s, err := n.Status()
+			return err == nil && s.ClusterVersion == fsm.ProgramVersion
+		})
+	}
 	wantContent(t, dir, nodes...)
 }
 
