@@ -1,5 +1,7 @@
 package topics
 
+import "regexp"
+
 // ID identifies a topic. It is never reused, even for a later topic with the same name. 0 is not a valid ID.
 type ID uint64
 
@@ -7,6 +9,16 @@ type ID uint64
 type Identity struct {
 	Name     string `codec:"n,omitempty"`
 	Category string `codec:"c,omitempty"`
+}
+
+// randomUUID matches a UUID of version 4. Ice's language mappings differ in the case of its letters.
+var randomUUID = regexp.MustCompile(`^[[:xdigit:]]{8}-[[:xdigit:]]{4}-4[[:xdigit:]]{3}-[89abAB][[:xdigit:]]{3}-[[:xdigit:]]{12}$`)
+
+// IsUUID reports whether the name is a random UUID, as addWithUUID and generateUUID make it. A program that restarts
+// gets another, so such a subscriber cannot return. It may have a category, as a Glacier2 callback has that of its
+// session. A queue group may well return, and so may a UUID that is derived from a name or is only a part of the name.
+func (id Identity) IsUUID() bool {
+	return id.Category != GroupCategory && randomUUID.MatchString(id.Name)
 }
 
 // Setting is one quality-of-service entry of a subscription.
