@@ -3,6 +3,8 @@ package delivery
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"floe/fsm"
@@ -123,9 +125,9 @@ func (r *Receiver) TrySetAside(refused []Refusal) error {
 	if err != nil {
 		return fmt.Errorf("the event cannot be set aside (%w)", err)
 	}
-	for _, refusal := range refused {
-		r.log.Error("an event that a queue group has failed on is set aside", "topic", r.name, "group", r.group, "error", refusal.Cause, "file", path)
-	}
+	r.log.Error("a batch of events that a queue group has failed on is set aside",
+		"topic", r.name, "group", r.group, "events", len(refused), "error", listCauses(refused), "file", path)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.failures.state == closed {
@@ -138,6 +140,26 @@ func (r *Receiver) TrySetAside(refused []Refusal) error {
 	r.reached()
 	r.settle()
 	return nil
+}
+
+// maxLoggedCauses limits the causes in the log line of one batch.
+const maxLoggedCauses = 8
+
+// listCauses returns the first distinct causes of a batch.
+func listCauses(refused []Refusal) string {
+	var causes []string
+	for _, refusal := range refused {
+		cause := fmt.Sprint(refusal.Cause)
+		if slices.Contains(causes, cause) {
+			continue
+		}
+		if len(causes) == maxLoggedCauses {
+			causes = append(causes, "and others")
+			break
+		}
+		causes = append(causes, cause)
+	}
+	return strings.Join(causes, "; ")
 }
 
 // writeRefused appends events in flight to the receiver's file of failed events.

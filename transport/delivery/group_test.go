@@ -3,11 +3,14 @@ package delivery
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
 	"floe/topics"
@@ -60,6 +63,27 @@ func TestPowerCutRepeatsExactlyTheUnacknowledgedEventsOfAGroup(t *testing.T) {
 		run.cutPower()
 		if got, want := run.take("a/g", 100), []int{2, 3, 5, 7}; !slices.Equal(got, want) {
 			t.Errorf("got %v, want %v", got, want)
+		}
+	})
+}
+
+func TestBatchThatIsSetAsideIsLoggedOnceWithItsFirstCauses(t *testing.T) {
+	withRetry(t, func(t *testing.T, run *durableRun) {
+		var log strings.Builder
+		group := run.useGroup()
+		group.log = hclog.New(&hclog.LoggerOptions{Output: &log})
+		run.acknowledged("a", 0, 20)
+		var refused []Refusal
+		for i, ev := range group.Take(nil, 20, 1<<20) {
+			refused = append(refused, Refusal{ev, fmt.Errorf("e%d", i/2)})
+		}
+		if err := group.TrySetAside(refused); err != nil {
+			t.Fatal(err)
+		}
+
+		const want = `events=20 error="e0; e1; e2; e3; e4; e5; e6; e7; and others"`
+		if got := log.String(); strings.Count(got, "is set aside") != 1 || !strings.Contains(got, want) {
+			t.Errorf("the log is %s", got)
 		}
 	})
 }

@@ -17,7 +17,7 @@ func TestAcknowledgeFirstCommitsWhatTheWorkerHasPublished(t *testing.T) {
 		worker.Take(nil, math.MaxUint64)[0].Next(&event)
 
 		worker.Publish([]byte("results"), &Msg{Data: []byte("done")})
-		worker.Acknowledge(event.Reply, []byte("+ACK"))
+		worker.Acknowledge(event.Reply, Msg{Data: []byte("+ACK")})
 		observer.expect("0 results done")
 	})
 }

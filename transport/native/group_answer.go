@@ -88,22 +88,53 @@ const (
 const (
 	detailUnsent   = "unsent"
 	detailDraining = "draining" // of verdictWorking: the worker has the event, but is no longer a member
+	// errorMark begins the detail of verdictFailed if the worker has answered with an error. It takes the place of the
+	// delay, so nodes up to v0.14.0 read a Nak without one.
+	errorMark = "-ERR"
+	// maxErrorText leaves room in a detail for the mark and the time that the worker took, in bytes.
+	maxErrorText = 160
 	// maxDetail limits the text that follows -NAK or +TERM, in bytes.
 	maxDetail = 200
 )
 
-// verdictOf interprets a worker's answer. Libraries differ in what they send, so anything else acknowledges.
-func verdictOf(payload []byte) (v verdict, detail []byte) {
+// headerServiceError carries the error of a NATS service, such as one of nats.go/micro.
+const headerServiceError = "Nats-Service-Error"
+
+// verdictOf interprets a worker's answer. Libraries differ in what they send, so anything else acknowledges. The detail
+// of verdictFailed is not yet complete; see [failureDetail].
+func verdictOf(answer Msg) (v verdict, detail []byte) {
+	payload := answer.Data[answer.Header:]
 	if rest, found := bytes.CutPrefix(payload, []byte("-NAK")); found {
-		return verdictFailed, trimDetail(rest)
+		return verdictFailed, []byte(nakDelay(trimDetail(rest)).String())
 	}
 	if rest, found := bytes.CutPrefix(payload, []byte("+TERM")); found {
 		return verdictTerminated, trimDetail(rest)
+	}
+	if text, found := errorOf(answer); found {
+		return verdictFailed, errorDetail(text)
 	}
 	if bytes.HasPrefix(payload, []byte("+WPI")) {
 		return verdictWorking, nil
 	}
 	return verdictDone, nil
+}
+
+// errorOf returns the text of the error that an answer reports, if it reports one.
+func errorOf(answer Msg) (text []byte, found bool) {
+	if answer.Header > 0 {
+		for name, value := range headersOf(answer.Data[:answer.Header]) {
+			if strings.EqualFold(name, headerServiceError) {
+				return []byte(value), true
+			}
+		}
+	}
+	return bytes.CutPrefix(answer.Data[answer.Header:], []byte("-ERR"))
+}
+
+// errorDetail encodes the text of an error as one word, with tabs for its spaces.
+func errorDetail(text []byte) []byte {
+	words := bytes.Fields(text[:min(len(text), maxErrorText)])
+	return append([]byte(errorMark), bytes.Join(words, []byte("\t"))...)
 }
 
 func trimDetail(text []byte) []byte {
@@ -115,7 +146,7 @@ func trimDetail(text []byte) []byte {
 func endingOf(v verdict, detail []byte) ending {
 	switch {
 	case v == verdictFailed:
-		return nakEnding(detail)
+		return failureEnding(detail)
 	case v == verdictTerminated && len(detail) > 0:
 		return ending{kind: terminated, cause: fmt.Errorf("%w: %q", errTerminated, detail)}
 	case v == verdictTerminated:
@@ -137,16 +168,21 @@ func nakDelay(detail []byte) time.Duration {
 	return min(max(delay, 0), maxNakDelay)
 }
 
-// nakDetail returns the detail of verdictFailed, from the text that follows -NAK and the time that the worker took.
-func nakDetail(text []byte, took time.Duration) []byte {
-	return fmt.Appendf(nil, "%v %v", nakDelay(text), took)
+// failureDetail completes the detail of verdictFailed with the time that the worker took.
+func failureDetail(detail []byte, took time.Duration) []byte {
+	return fmt.Appendf(detail, " %v", took)
 }
 
-// nakEnding reads what nakDetail returns.
-func nakEnding(detail []byte) ending {
+// failureEnding reads what failureDetail returns.
+func failureEnding(detail []byte) ending {
 	first, second, _ := strings.Cut(string(detail), " ")
-	delay, _ := time.ParseDuration(first)
 	took, _ := time.ParseDuration(second)
+	if text, found := strings.CutPrefix(first, errorMark); found {
+		cause := fmt.Errorf("%w: %q", errAnswered, strings.ReplaceAll(text, "\t", " "))
+		return ending{kind: endedByError, took: took, cause: cause}
+	}
+
+	delay, _ := time.ParseDuration(first)
 	return ending{kind: endedByNak, delay: delay, took: took}
 }
 

@@ -74,6 +74,8 @@ func TestBadEventsDelayNoGoodOneAndAreSetAsideTogether(t *testing.T) {
 		"Nak":                 {"-NAK", 5 * time.Second, 20},
 		"Nak without --retry": {"-NAK", 0, 0},
 		"Term":                {"+TERM", 0, 20},
+		"error":               {"-ERR invalid", 0, 20},
+		"error with --retry":  {"-ERR invalid", 5 * time.Second, 20},
 		"no answer":           {"", 5 * time.Second, 20},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -96,6 +98,30 @@ func TestBadEventsDelayNoGoodOneAndAreSetAsideTogether(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestErrorsBeyondTheLimitOfRepeatsDoNotStopTheGroup(t *testing.T) {
+	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+		c.publish(0, "bad", 2*maxRepeats)
+		c.publish(0, "e", 100)
+		c.work(at, "orders", refusesBad("-ERR invalid", 0))
+		time.Sleep(time.Second)
+		c.want(100, 2*maxRepeats, 0)
+	})
+}
+
+func TestWorkerThatAnswersOnlyErrorsGetsFewEvents(t *testing.T) {
+	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+		c.work(at, "orders", answers("-ERR database is down"))
+		c.work(0, "orders", acksAfter(5*time.Millisecond))
+		time.Sleep(time.Second)
+		c.trickle("e", 500, 10*time.Millisecond, 0)
+		c.with(func() {
+			if len(c.setAside) > brokenAfter+5 || len(c.acked)+len(c.setAside) != 500 {
+				t.Errorf("%d acknowledged, %d set aside", len(c.acked), len(c.setAside))
+			}
+		})
+	})
 }
 
 func TestRefusingWorkerGetsOneEventASecondUntilItRecovers(t *testing.T) {

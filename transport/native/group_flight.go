@@ -173,7 +173,7 @@ func (f *flight) apply(a *attempt, v verdict, detail []byte, b *delivery.Burst) 
 		f.acknowledge(a, b)
 	default:
 		e := endingOf(v, detail)
-		if e.kind == endedByNak || e.kind == unsent {
+		if v == verdictFailed || v == verdictUnsent {
 			a.load.noteFailure(f.now())
 		}
 		f.end(a, e, b)

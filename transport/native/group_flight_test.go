@@ -89,7 +89,7 @@ func TestWorkersLoadFollowsItsAnswersAndTimeouts(t *testing.T) {
 			return j.token
 		}
 		answer := func(job token, text string) {
-			client.Acknowledge(appendAnswerSubject(nil, job, "00"), []byte(text))
+			client.Acknowledge(appendAnswerSubject(nil, job, "00"), Msg{Data: []byte(text)})
 		}
 		want := func(step string, busy int32, failures int64) {
 			t.Helper()

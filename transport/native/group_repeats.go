@@ -29,6 +29,7 @@ const (
 var (
 	errNak        = errors.New("the worker has called Nak")
 	errTerminated = errors.New("the worker has called Term")
+	errAnswered   = errors.New("the worker has answered with an error")
 	errWorkerGone = errors.New("the worker disconnected before it answered")
 
 	newBackoff = wake.Backoff{Min: firstBackoff, Max: lastBackoff}
@@ -70,7 +71,7 @@ type repeat struct {
 	cause                     error // of the last failure
 	firstFailure, lastFailure int64
 	timeouts                  failureCount // since its last other failure
-	others                    failureCount // Naks and crashes
+	others                    failureCount // Naks, errors and crashes
 	lastBalance               int64        // repeats.balance at the start of its last attempt
 }
 
@@ -122,18 +123,19 @@ func (c *failureCount) add(after time.Duration, balance int64) {
 type ending struct {
 	kind  endingKind
 	delay time.Duration // of a Nak; 0 if it names none
-	took  time.Duration // until a Nak, without the wait behind earlier events
-	cause error         // of a Term
+	took  time.Duration // until a Nak or an error, without the wait behind earlier events
+	cause error         // of a Term or an error
 }
 
 type endingKind int
 
 const (
-	unsent     endingKind = iota // no member took the event, or a stream closed
-	lost                         // the worker disconnected
-	timedOut                     // the worker did not answer in time
-	endedByNak                   // the worker called Nak
-	terminated                   // the worker called Term
+	unsent       endingKind = iota // no member took the event, or a stream closed
+	lost                           // the worker disconnected
+	timedOut                       // the worker did not answer in time
+	endedByNak                     // the worker called Nak
+	endedByError                   // the worker answered with an error
+	terminated                     // the worker called Term
 )
 
 // full reports whether new events have to wait.
@@ -165,7 +167,7 @@ func (r *repeats) add(ev *delivery.Event, size int, e ending, now int64, retry t
 
 // ended records the end of a repeat's attempt.
 func (r *repeats) ended(p *repeat, e ending, now int64, retry time.Duration) {
-	r.leaveWorker(p, e.kind == endedByNak || e.kind == terminated)
+	r.leaveWorker(p, e.kind == endedByNak || e.kind == endedByError || e.kind == terminated)
 	r.decide(p, e, now, retry)
 }
 
@@ -194,7 +196,7 @@ func (r *repeats) decide(p *repeat, e ending, now int64, retry time.Duration) {
 	case p.state == suspect:
 		r.schedule(p, now)
 		return
-	case e.kind == terminated:
+	case e.kind == terminated, e.kind == endedByError && retry == 0:
 		p.cause = e.cause
 		r.toSetAside = append(r.toSetAside, p)
 		return
@@ -228,7 +230,7 @@ func (r *repeats) countFailure(p *repeat, e ending, now int64) *failureCount {
 		p.cause = delivery.ErrNoAck
 		counted = &p.timeouts
 	default:
-		p.cause = errNak
+		p.cause = cmp.Or(e.cause, errNak)
 		after = counted.delay + e.took // a wait behind other events must not cost it attempts
 	}
 	counted.add(after, r.balance)

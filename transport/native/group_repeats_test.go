@@ -1,7 +1,9 @@
 package native
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -422,9 +424,9 @@ func TestWorkerIsHungIfItsNewestEventThatHasEndedTimedOut(t *testing.T) {
 
 // endingOfAnswer passes a worker's answer through what its node sends.
 func endingOfAnswer(payload []byte, took time.Duration) ending {
-	v, detail := verdictOf(payload)
+	v, detail := verdictOf(Msg{Data: payload})
 	if v == verdictFailed {
-		detail = nakDetail(detail, took)
+		detail = failureDetail(detail, took)
 	}
 	return endingOf(v, trimDetail(detail))
 }
@@ -446,7 +448,7 @@ func TestEndingOfAnAnswer(t *testing.T) {
 			t.Errorf("%q: got %+v, want %+v", answer, got, want)
 		}
 	}
-	if got := endingOf(verdictOf([]byte("+TERM no\x1b[2J stock"))).cause.Error(); got != `the worker has called Term: "no\x1b[2J stock"` {
+	if got := endingOf(verdictOf(messageOf("+TERM no\x1b[2J stock"))).cause.Error(); got != `the worker has called Term: "no\x1b[2J stock"` {
 		t.Errorf("the cause of a Term is %s", got)
 	}
 	if got := endingOfAnswer([]byte("-NAK 2s"), 1500*time.Microsecond); got != (ending{kind: endedByNak, delay: 2 * time.Second, took: 1500 * time.Microsecond}) {
@@ -457,12 +459,44 @@ func TestEndingOfAnAnswer(t *testing.T) {
 	}
 }
 
+func TestErrorAnswerKeepsItsTextAndTime(t *testing.T) {
+	const took = 59*time.Minute + time.Nanosecond
+	for answer, text := range map[string]string{
+		"-ERR":                              "",
+		"-ERR 'no stock'  5s\r\n":           "'no stock' 5s",
+		"-ERR" + strings.Repeat("x", 1<<20): strings.Repeat("x", maxErrorText),
+		"NATS/1.0\r\nNats-Service-Error-Code: 500\r\nNats-Service-Error: it is down\r\n\r\n{}": "it is down",
+		"NATS/1.0\r\nnats-service-error:\r\n\r\n+WPI":                                          "",
+	} {
+		v, detail := verdictOf(messageOf(answer))
+		detail = trimDetail(failureDetail(detail, took))
+		got := endingOf(v, detail)
+		if want := fmt.Sprintf("%v: %q", errAnswered, text); got.kind != endedByError || got.took != took || got.cause.Error() != want {
+			t.Errorf("%.80q: got %+v, want the cause %s", answer, got, want)
+		}
+
+		// A node of v0.14.0 reads two durations, and ignores an invalid one.
+		first, second, _ := strings.Cut(string(detail), " ")
+		if _, err := time.ParseDuration(first); v != verdictFailed || err == nil || second != took.String() {
+			t.Errorf("%.80q: an older node gets the verdict %c with %q, want a Nak without a delay", answer, v, detail)
+		}
+	}
+}
+
+func TestNakAndTermOutweighTheHeaderOfAnError(t *testing.T) {
+	for body, want := range map[string]endingKind{"-NAK 3s": endedByNak, "+TERM": terminated} {
+		if got := endingOf(verdictOf(messageOf("NATS/1.0\r\nNats-Service-Error: down\r\n\r\n" + body))); got.kind != want {
+			t.Errorf("%s: got %+v", body, got)
+		}
+	}
+}
+
 func FuzzAnswer(f *testing.F) {
-	for _, seed := range []string{"", "+ACK", `-NAK {"delay": 1}`, "-NAK 1s", "+TERM why", "+WPI"} {
+	for _, seed := range []string{"", "+ACK", `-NAK {"delay": 1}`, "-NAK 1s", "+TERM why", "+WPI", "-ERR no 5s"} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, payload []byte) {
-		_, detail := verdictOf(payload)
+		_, detail := verdictOf(Msg{Data: payload})
 		if e := endingOfAnswer(payload, 0); e.took != 0 || len(detail) > maxDetail || e.delay < 0 || e.delay > maxNakDelay {
 			t.Errorf("got %+v from a detail of %d bytes", e, len(detail))
 		}

@@ -155,6 +155,15 @@ func answers(text string) handler {
 	return func(context.Context, string, func()) string { return text }
 }
 
+// messageOf returns a message whose text may start with a header block.
+func messageOf(text string) Msg {
+	m := Msg{Data: []byte(text)}
+	if header, _, found := strings.Cut(text, "\r\n\r\n"); found {
+		m.Header = len(header) + len("\r\n\r\n")
+	}
+	return m
+}
+
 var frozen = acksAfter(1000 * time.Hour)
 
 type testWorker struct {
@@ -197,7 +206,7 @@ func (c *groupCluster) work(node int, pattern string, handle handler) *testWorke
 		for ctx.Err() == nil {
 			select {
 			case m := <-buffer:
-				send := func(text string) { client.Acknowledge([]byte(m.reply), []byte(text)); client.Flush() }
+				send := func(text string) { client.Acknowledge([]byte(m.reply), messageOf(text)); client.Flush() }
 				answer := handle(ctx, m.payload, func() { send("+WPI") })
 				if answer == "+ACK" {
 					c.noteAck(w, m.payload)
@@ -453,7 +462,7 @@ func TestOnlyNewAnswersToAnOldConnectionsEventsExtendTheTime(t *testing.T) {
 				for range 10 {
 					time.Sleep(10 * time.Second)
 					old = test.next(old)
-					w.client.Acknowledge(appendAnswerSubject(nil, old, c.nodes[0].origin), nil)
+					w.client.Acknowledge(appendAnswerSubject(nil, old, c.nodes[0].origin), Msg{})
 					w.client.Flush()
 				}
 				c.want(0, 0, test.repeats)
@@ -510,11 +519,16 @@ func TestRefusedEventIsSetAsideOrRepeatedButNeverDropped(t *testing.T) {
 		repeats  bool
 		finding  string
 	}{
-		"Term":               {answer: "+TERM reason", setAside: 3, finding: "set aside"},
-		"Nak with --retry":   {answer: `-NAK {"delay": 1}`, retry: time.Second, setAside: 3, repeats: true, finding: "set aside"},
-		"Nak":                {answer: "-NAK", repeats: true, finding: "has called Nak"},
-		"no answer":          {repeats: true, finding: "does the worker call Ack?"},
-		"any other response": {answer: "thanks"},
+		"Term":                {answer: "+TERM reason", setAside: 3, finding: "set aside"},
+		"Nak with --retry":    {answer: `-NAK {"delay": 1}`, retry: time.Second, setAside: 3, repeats: true, finding: "set aside"},
+		"Nak":                 {answer: "-NAK", repeats: true, finding: "has called Nak"},
+		"no answer":           {repeats: true, finding: "does the worker call Ack?"},
+		"-ERR":                {answer: "-ERR database is down", setAside: 3, finding: "set aside"},
+		"-ERR with --retry":   {answer: "-ERR", retry: time.Second, setAside: 3, repeats: true, finding: "set aside"},
+		"-ERR within --retry": {answer: "-ERR no stock", retry: time.Hour, repeats: true, finding: `with an error: \"no stock`},
+		"service error":       {answer: "NATS/1.0\r\nNats-Service-Error: down\r\n\r\n+ACK", setAside: 3, finding: "set aside"},
+		"any other response":  {answer: "thanks"},
+		"any other header":    {answer: "NATS/1.0\r\nNote: Nats-Service-Error: -ERR\r\n\r\nno -ERR"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onEitherNode(t, test.retry, func(t *testing.T, c *groupCluster, at int) {

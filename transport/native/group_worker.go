@@ -169,17 +169,17 @@ func (j *jobs) conclude(i int, v verdict, now int64) {
 
 // Acknowledge takes a client's message to a subject for which [IsAnswer] is true. The event may have gone to another client.
 // Only the connection's reader may call it.
-func (c *Client) Acknowledge(name, payload []byte) {
+func (c *Client) Acknowledge(name []byte, answer Msg) {
 	t, origin, ok := parseAnswerSubject(name)
 	if !ok {
 		return
 	}
 	c.Commit() // what the worker has published for the event comes first
 	n := c.native
-	v, detail := verdictOf(payload)
+	v, detail := verdictOf(answer)
 	now := n.budget.Now()
 	if v == verdictFailed {
-		detail = nakDetail(detail, c.jobs.took(t, now))
+		detail = failureDetail(detail, c.jobs.took(t, now))
 	}
 	restarted := c.jobs.noteAnswer(t, v, now, min(time.Second, n.config.AckTimeout/10))
 	n.answer(origin, t, v, detail, c.router.burst)

@@ -3,6 +3,7 @@ package native
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"net/url"
 	"strconv"
 	"strings"
@@ -75,17 +76,31 @@ func isEncapsulation(b []byte) bool {
 	return d.Err() == nil && d.Left() == 0
 }
 
-// parseHeader returns the first value of each header. It replaces invalid UTF-8, which Ice does not allow.
+// parseHeader returns the first value of each header.
 func parseHeader(block []byte) map[string]string {
 	fields := map[string]string{}
-	_, lines, _ := bytes.Cut(block, []byte("\n")) // skip the version and status line
-	for line := range strings.Lines(strings.ToValidUTF8(string(lines), "\uFFFD")) {
-		name, value, ok := splitHeader(line)
-		if _, repeated := fields[name]; ok && !repeated {
+	for name, value := range headersOf(block) {
+		if _, repeated := fields[name]; !repeated {
 			fields[name] = value
 		}
 	}
 	return fields
+}
+
+// headersOf yields the names and values of a header block. It replaces invalid UTF-8, which Ice does not allow.
+func headersOf(block []byte) iter.Seq2[string, string] {
+	_, lines, _ := bytes.Cut(block, []byte("\n")) // skip the version and status line
+	return headerLines(strings.ToValidUTF8(string(lines), "\uFFFD"))
+}
+
+func headerLines(lines string) iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		for line := range strings.Lines(lines) {
+			if name, value, ok := splitHeader(line); ok && !yield(name, value) {
+				return
+			}
+		}
+	}
 }
 
 // message converts an event to a message. The result is valid until the next call, and only as long as ev is.

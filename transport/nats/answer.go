@@ -4,8 +4,9 @@ import "floe/transport/native"
 
 // workerAnswer is a worker's answer to an event of a durable queue group.
 type workerAnswer struct {
-	subject, payload []byte
-	reply            []byte // empty unless the worker waits for a response, as with AckSync
+	subject []byte
+	msg     native.Msg
+	reply   []byte // empty unless the worker waits for a response, as with AckSync
 }
 
 // answer takes a worker's answer. That needs a worker's role, but no grant.
@@ -14,7 +15,7 @@ func (c *conn) answer(op *operation) {
 		return
 	}
 
-	a := workerAnswer{subject: op.subject, payload: op.msg.Data[op.msg.Header:]}
+	a := workerAnswer{subject: op.subject, msg: op.msg}
 	c.acknowledge()
 	if len(op.msg.Reply) > 0 {
 		a.reply, _ = c.checkReply(op.msg.Reply) // a denied reply subject does not cancel the answer
@@ -27,7 +28,7 @@ func (c *conn) answer(op *operation) {
 }
 
 func (c *conn) applyAnswer(a workerAnswer) {
-	c.client.Acknowledge(a.subject, a.payload)
+	c.client.Acknowledge(a.subject, a.msg)
 	if len(a.reply) > 0 {
 		c.client.Answer(a.reply, native.Msg{})
 	}

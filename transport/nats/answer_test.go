@@ -4,6 +4,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
@@ -79,6 +80,22 @@ func TestNakRepeatsTheEvent(t *testing.T) {
 			t.Error("the Nak has acknowledged the event")
 		}
 	})
+}
+
+func TestHeaderOfAServiceErrorDoesNotAcknowledge(t *testing.T) {
+	for name, result := range map[string]string{"at once": "", "after a sync": "PUB out 1|x|"} {
+		t.Run(name, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
+				n, worker, ack := startPipeline(t)
+				n.do(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "in", Durable: true, Retry: time.Hour}})
+				reply := strings.Fields(ack)[1]
+				worker.talk(`CONNECT {"verbose":false,"headers":true}|`+result+"HPUB "+reply+" 35 35|NATS/1.0|Nats-Service-Error: x|||", "HMSG in 1 ")
+				if _, acknowledged := n.counts("in"); acknowledged != 0 {
+					t.Error("the error has acknowledged the event")
+				}
+			})
+		})
+	}
 }
 
 func TestResponseToAnAnswerPrecedesALaterPong(t *testing.T) {
