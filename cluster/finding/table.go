@@ -116,9 +116,9 @@ var table = []Entry{
 	},
 	{
 		Code:    Relay,
-		Meaning: "The relay cannot reach an endpoint, or an application reports that it drops messages.",
+		Meaning: "The relay cannot reach an endpoint, an endpoint's queue overflowed in the last ten minutes, or an application reports that it drops messages.",
 		Risk:    "RMR messages are lost, or take a detour through another node.",
-		Remedy:  "Run `floe status`. Start the application, repair the network, or change the routes.",
+		Remedy:  "Run `floe status`. Start the application or more instances of it, repair the network, or change the routes.",
 	},
 	{
 		Code:    Certificate,

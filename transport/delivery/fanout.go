@@ -181,7 +181,7 @@ func (t *Topic) externalLink(v *fsm.View, g *topics.Topic, l *topics.Link) *Rece
 	r.remote = l.Remote
 	r.failures.setRetries(-1)
 	if m := l.Remote.Messages; m != nil {
-		r.toRMR, r.sender = &messageLink{to: *m, send: t.hub.config.Messages}, noSender{}
+		r.sender = newMessageSender(r, *m)
 	} else {
 		r.sender = t.hub.config.Opener.Link(r, g, l)
 	}

@@ -66,9 +66,10 @@ type Config struct {
 	// Record returns the line that stands for an event in a file of failed events. The line names the recipient, for
 	// [Topic.Redeliver]. If Record is nil, no event is set aside.
 	Record func(topic string, to Recipient, at time.Time, e proto.Event) []byte
-	// Messages sends an event as an RMR message, for a link to a message type. Publishers call it, so it must be fast,
-	// must not block, and must be safe for concurrent use. It may keep the event's bytes. If it fails, the event counts
-	// as dropped, with the reason of an *[Unsent] or else as Refused. If Messages is nil, all such events are refused.
+	// Messages sends an event as an RMR message, for a link to a message type. It must not block or keep the event's
+	// bytes, and must be safe for concurrent use. After a *[NoRoom] or [ErrMessagesStopped], the event stays queued. After
+	// any other error it counts as dropped, with the reason of an *[Unsent] or else as Refused. If Messages is nil, all
+	// such events are refused.
 	Messages func(to topics.Messages, ev *Event) error
 	// Log may be nil.
 	Log hclog.Logger

@@ -131,6 +131,13 @@ func (s *fakeSender) Ready(*Burst) {
 func (s *fakeSender) Urge()  {}
 func (s *fakeSender) Close() { s.opener.mu.Lock(); s.closed = true; s.opener.mu.Unlock() }
 
+// noSender is a Sender that takes no events.
+type noSender struct{}
+
+func (noSender) Ready(*Burst) {}
+func (noSender) Urge()        {}
+func (noSender) Close()       {}
+
 // event returns an event with name as its operation.
 func event(name string, context map[string]string) *Event {
 	encaps := proto.AppendEmptyEncapsulation(nil, proto.Encoding11)

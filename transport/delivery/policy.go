@@ -74,7 +74,7 @@ func (h *Hub) followPolicies(v *fsm.View) {
 
 // setPolicy needs the hub's lock.
 func (r *Receiver) setPolicy(p fsm.Policy) {
-	if unaffected := p == (fsm.Policy{}) && !r.Durable() && r.MaxAge() == 0; unaffected || r.toRMR != nil {
+	if unaffected := p == (fsm.Policy{}) && !r.Durable() && r.MaxAge() == 0; unaffected {
 		return
 	}
 	if p.Durable && r.canBeDurable() {

@@ -24,7 +24,6 @@ type Receiver struct {
 	group  string // the name of a durable queue group
 	link   bool
 	remote *topics.Remote // set for links
-	toRMR  *messageLink   // set for links to an RMR message type
 	sender Sender
 	acks   acks
 	window int // see Windowed

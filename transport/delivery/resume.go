@@ -169,7 +169,7 @@ func (h *Hub) find(v *fsm.View, owner *savedOwner) *Receiver {
 	if t.receivers[owner.Serial] == nil && inTopic(v.Graph.ByID(t.id), owner.Serial) {
 		t.build(v)
 	}
-	if r := t.receivers[owner.Serial]; r != nil && r.toRMR == nil && bytes.Equal(r.identify().Label, owner.Label) {
+	if r := t.receivers[owner.Serial]; r != nil && bytes.Equal(r.identify().Label, owner.Label) {
 		return r
 	}
 	return nil

@@ -13,13 +13,18 @@ func (h *Hub) Suspend() {
 	h.mu.Unlock()
 	h.awaitAdoptions()
 	for _, r := range h.receivers() {
-		r.mu.Lock()
-		if r.failures.state != closed {
-			r.stopTimer()
-			r.failures.end(suspended)
-			r.queue.limits.Policy = DropOldest // no more removals: save as much as fits
-		}
-		r.mu.Unlock()
+		r.suspend()
+	}
+}
+
+// suspend gives the sender no further events, permanently.
+func (r *Receiver) suspend() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.failures.state != closed {
+		r.stopTimer()
+		r.failures.end(suspended)
+		r.queue.limits.Policy = DropOldest // no more removals: save as much as fits
 	}
 }
 

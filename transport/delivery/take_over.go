@@ -96,12 +96,10 @@ func (h *Hub) replaceRetired() (found bool) {
 
 // replace gives a new receiver, which has a log of its own, the place of another. The hub's lock must be held.
 func (t *Topic) replace(old, r *Receiver) {
-	if r.toRMR == nil {
-		if old.Durable() {
-			r.makeDurable(time.Duration(old.keep.Load()), old.Retry(), old.durableUntil)
-		}
-		r.succeed(old)
+	if old.Durable() {
+		r.makeDurable(time.Duration(old.keep.Load()), old.Retry(), old.durableUntil)
 	}
+	r.succeed(old)
 
 	cause := ErrReceiverGone
 	if old.link {

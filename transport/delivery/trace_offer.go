@@ -112,14 +112,6 @@ func (t *Traced) endOffers() {
 	}
 }
 
-// endMessage completes the record of an event for an RMR link. err is the result of sending it. r.mu must be held.
-func (o *Offer) endMessage(err error, reason Reason) {
-	if o.Fate = Delivered; err != nil {
-		o.Fate, o.Dropped[reason] = Dropped, 1
-		o.copyState(o.r, true)
-	}
-}
-
 // copyState records the receiver's state and, if failed is set, its last error.
 func (o *Offer) copyState(r *Receiver, failed bool) {
 	o.State = r.stateName()

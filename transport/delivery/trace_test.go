@@ -224,6 +224,7 @@ func TestTraceReportsRMRLinksAndClosedReceivers(t *testing.T) {
 		trace := h.Topic("a").Trace(1)
 		defer trace.End()
 		h.Topic("a").Publish(event("x", nil), nil)
+		eventually(t, "the link has sent", func() bool { return h.Stats().Topics[0].Receivers[1].Queued == 0 })
 		return nextRecord(t, trace).text()
 	}
 	if diff := cmp.Diff(publish(), []string{"-1 a/s waiting, 0 before", "0 a/7 delivered, 0 before"}); diff != "" {

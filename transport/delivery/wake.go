@@ -11,13 +11,10 @@ import (
 
 // offerToAll adds an event to the log that the receivers share.
 func offerToAll(receivers []*Receiver, ev *Event, now int64, b *Burst, t *Traced) {
-	switch {
-	case len(receivers) == 0:
+	if len(receivers) == 0 {
 		return
-	case receivers[0].toRMR != nil:
-		receivers[0].sendAsMessage(ev, t)
-		return
-	case t != nil:
+	}
+	if t != nil {
 		ev = t.beginOffers(ev, receivers)
 		defer t.endOffers()
 	}

@@ -31,6 +31,7 @@ type endpoint struct {
 	retryDelay time.Duration // before the next connection attempt; 0 unless the last one failed
 	lastErr    error
 	lost       time.Time     // time of the last drop for lack of a connection; zeroed on connect
+	unacked    int           // the socket's unacknowledged bytes at the last noteReading
 	stop       chan struct{} // closed by retire
 }
 

@@ -13,6 +13,7 @@ import (
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/syncbuf"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
 )
@@ -239,7 +240,9 @@ func TestPartlyWrittenFrameIsResent(t *testing.T) {
 
 func testPartlyWrittenFrameIsResent(t *testing.T) {
 	l := listenAt(t, "tcp", "127.0.0.2:0") // outbound connections use 127.0.0.1, so none can take this port
-	n := start(t, quick())
+	cfg := quick()
+	cfg.QueueBytes = 32 << 20 // the first message leaves room for the second
+	n := start(t, cfg)
 	n.load(t, "mse | 1 | -1 | "+l.Addr().String())
 	size := 8 << 20 // more than the kernel buffers
 	if memnet.Active(t) {
@@ -315,9 +318,31 @@ func testIdleEndpointsClose(t *testing.T) {
 }
 
 // A member that does not read is skipped once its queue is full.
-func TestMemberWithFullQueueIsSkipped(t *testing.T) { memnet.Test(t, testMemberWithFullQueueIsSkipped) }
+func TestMemberWithFullQueueIsSkipped(t *testing.T) {
+	memnet.Run(t, "from a link", func(t *testing.T) {
+		lost := sendPastFullMember(t, func(n *node, m proto.Message) {
+			if err := n.Send(&m); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if lost != 0 {
+			t.Errorf("lost = %d, want 0", lost)
+		}
+	})
+	memnet.Run(t, "from an application", func(t *testing.T) {
+		sender := newClient("s:1")
+		lost := sendPastFullMember(t, func(n *node, m proto.Message) {
+			send(t, sender, n.rmr, m)
+			virtual.Wait()
+		})
+		if lost == 0 || lost > 2 {
+			t.Errorf("lost = %d, want 1 or 2", lost)
+		}
+	})
+}
 
-func testMemberWithFullQueueIsSkipped(t *testing.T) {
+// sendPastFullMember sends to a group of which one member does not read, and returns that member's drops.
+func sendPastFullMember(t *testing.T, sendOne func(*node, proto.Message)) (lost uint64) {
 	l := listen(t)
 	defer l.Close()
 	fast, to := app(t)
@@ -326,9 +351,7 @@ func testMemberWithFullQueueIsSkipped(t *testing.T) {
 	got := 0
 	m := proto.Message{Type: 1, SubID: -1, Payload: make([]byte, memnet.BufferSize/2)}
 	for i := range 60 {
-		if err := n.Send(&m); err != nil {
-			t.Fatal(err)
-		}
+		sendOne(n, m)
 		if i == 0 { // a member that is slow to connect would be skipped too
 			eventually(t, "connected", func() bool { return endpoint(n, l.Addr().String()).Connected })
 		}
@@ -337,12 +360,10 @@ func testMemberWithFullQueueIsSkipped(t *testing.T) {
 			got++
 		}
 	}
-	if lost := endpoint(n, l.Addr().String()).Lost(); lost == 0 || lost > 2 {
-		t.Errorf("lost = %d, want 1 or 2", lost)
-	}
 	if got < 40 {
 		t.Errorf("the other member got %d of 60", got)
 	}
+	return endpoint(n, l.Addr().String()).Lost()
 }
 
 // An endpoint that accepts connections and closes them at once, like a proxy without a backend, is skipped.

@@ -5,6 +5,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"floe/transport/rmr/proto"
 )
@@ -40,6 +41,9 @@ type outbox struct {
 	refused      [reasons]uint64 // the part of counts.Dropped that was never queued
 	bytes        int64           // size of the queued frames
 	used         int64           // time of the last put, on Relay.clock
+	progressed   int64           // when the peer last took data or the queue was last empty, on Relay.clock
+	overflowed   time.Time       // time of the last drop as QueueFull
+	awaited      bool            // a link waits for room; see NoRoom
 }
 
 func newOutbox(r *Relay, messages int, size int64) outbox {
@@ -80,7 +84,10 @@ func (o *outbox) put(frame []byte, traced *Copy) putResult {
 	}
 	o.counts.Offered++
 	o.used = o.relay.clock.Load()
-	if q := o.counts.Queued; q > 0 && (q >= o.messages || o.bytes+int64(len(frame)) > o.byteLimit()) {
+	if o.counts.Queued == 0 {
+		o.progressed = o.used
+	}
+	if !o.fits(len(frame)) {
 		o.counts.Dropped[o.overflow]++
 		o.refused[o.overflow]++
 		traced.drop(o.overflow)
@@ -91,6 +98,7 @@ func (o *outbox) put(frame []byte, traced *Copy) putResult {
 		if o.overflow == DeadEndpoint {
 			return putUnreachable
 		}
+		o.overflowed = time.Now()
 		return putDropped
 	}
 	o.counts.Queued++
@@ -103,6 +111,19 @@ func (o *outbox) put(frame []byte, traced *Copy) putResult {
 	}
 	o.flushPending = true
 	return putMustFlush
+}
+
+// fits reports whether the queue accepts a frame of the given size. o.mu must be held.
+func (o *outbox) fits(size int) bool {
+	if o.counts.Queued == 0 {
+		return true
+	}
+	return o.counts.Queued < o.messages && o.bytes+int64(size) <= o.byteLimit()
+}
+
+// halfEmpty reports whether the queue is at most half full. o.mu must be held.
+func (o *outbox) halfEmpty() bool {
+	return o.counts.Queued <= o.messages/2 && o.bytes <= o.byteLimit()/2
 }
 
 // byteLimit returns the queue's current size limit; see Config.QueueMemory.
@@ -173,6 +194,9 @@ func (o *outbox) beginWrite() *link {
 // continue writing, or nil.
 func (o *outbox) finishWrite(l *link, n int, err error) *link {
 	o.mu.Lock()
+	if n > 0 {
+		o.progressed = o.relay.clock.Load()
+	}
 	more := o.advance(n)
 	if err == nil && more {
 		o.mu.Unlock()
@@ -219,8 +243,14 @@ func (o *outbox) release(msgs, bytes int) {
 	o.counts.Queued -= uint64(msgs)
 	o.bytes -= int64(bytes)
 	o.relay.queued.Add(-int64(bytes))
-	if o.counts.Queued <= o.messages/2 && o.bytes <= o.byteLimit()/2 {
-		o.full.Store(false)
+	if !o.halfEmpty() {
+		return
+	}
+
+	o.full.Store(false)
+	if o.awaited {
+		o.awaited = false
+		o.relay.freed.Fire()
 	}
 }
 

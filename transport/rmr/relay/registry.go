@@ -115,6 +115,7 @@ func (r *Relay) sweep() {
 				e.link.close()
 			}
 		}
+		e.noteReading()
 		if e.counts.Queued == 0 && e.idle() {
 			idle = append(idle, e)
 		}
@@ -141,8 +142,7 @@ func (r *Relay) sweep() {
 func (r *Relay) named() map[string]bool {
 	s := r.current.Load()
 	named := map[string]bool{}
-	owners, _ := s.meids.Owners()
-	for _, name := range slices.Concat(s.table.Endpoints(), owners) {
+	for _, name := range slices.Concat(s.table.Endpoints(), s.owners()) {
 		named[name] = true
 	}
 	return named

@@ -46,6 +46,10 @@ type Relay struct {
 	answering         chan struct{}
 	stopping          atomic.Bool
 
+	// sending is held from Send's checks until its message is queued, so that neither another Send nor Shutdown comes between.
+	sending sync.Mutex
+	freed   wake.Broadcast // see NoRoom
+
 	dropped      [reasons]atomic.Uint64 // drops that no outbox counted
 	published    atomic.Uint64
 	healthChecks atomic.Uint64
@@ -144,12 +148,9 @@ type sender struct {
 // Send routes a message that this node creates, such as one made from an event. It skips the topics in the route, and
 // sets the source to Config.Source. It does not block and does not keep m.
 //
-// The error is an *[Undelivered] (which is also counted as a drop), a *proto.SizeError, a *proto.TextError or
+// The error is a *[NoRoom], an *[Undelivered] (which is also counted as a drop), a *proto.SizeError, a *proto.TextError or
 // [ErrStopped]. Drops in the endpoints' queues are counted but not returned.
 func (r *Relay) Send(m *proto.Message) error {
-	if r.stopping.Load() {
-		return ErrStopped
-	}
 	if size := m.Size(); size > int64(r.cfg.Limit) {
 		return &proto.SizeError{Size: size, Limit: int64(r.cfg.Limit)}
 	}
@@ -165,10 +166,27 @@ func (r *Relay) Send(m *proto.Message) error {
 	if cap(frame) > chunkSize {
 		s.frame = nil
 	}
-	reason, ok := s.router.route(frame, &s.msg, nil)
+
+	err = r.enqueue(s.router, frame, &s.msg)
 	s.flushes.flush()
 	s.msg = proto.Message{}
-	if !ok {
+	return err
+}
+
+// enqueue routes a message of Send, unless it has to wait.
+func (r *Relay) enqueue(t *router, frame []byte, m *proto.Message) error {
+	r.sending.Lock()
+	defer r.sending.Unlock()
+	if r.stopping.Load() {
+		return ErrStopped
+	}
+
+	freed := r.freed.Next()
+	if t.mustWait(m, len(frame)) {
+		return &NoRoom{Freed: freed}
+	}
+
+	if reason, ok := t.route(frame, m, nil); !ok {
 		r.dropped[reason].Add(1)
 		return &Undelivered{Reason: reason, Type: m.Type, SubID: m.SubID, MEID: string(m.MEID)}
 	}

@@ -289,6 +289,8 @@ func (t *router) memberHealth(member string) routing.Health {
 		return routing.Barred
 	case e.dead.Load() || e.full.Load():
 		return routing.Dead
+	case t.mode == noTopics && e.wouldDrop(len(t.frame)): // a link sends on as long as another member has room
+		return routing.Dead
 	}
 	return routing.Alive
 }

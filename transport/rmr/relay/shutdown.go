@@ -52,6 +52,8 @@ func (r *Relay) Shutdown(ctx context.Context) error {
 }
 
 func (r *Relay) stopListening() {
+	r.sending.Lock()
+	defer r.sending.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stopping.Store(true)

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"slices"
+	"sync"
 
 	"floe/cluster/wake"
 	"floe/fsm"
@@ -15,6 +16,7 @@ type snapshot struct {
 	version uint64
 	table   *routing.Table
 	meids   *routing.MEIDMap
+	owners  func() []string // of the MEIDs; the list is built on first use
 	apps    *apps
 	listed  []fsm.App // the view's list; apps may be built from an earlier, equivalent one
 	dead    []string  // endpoints found dead by the probe, sorted
@@ -25,14 +27,19 @@ type snapshot struct {
 // compile builds the snapshot for a view, reusing the unchanged parts of old.
 func compile(v *fsm.View, old *snapshot) *snapshot {
 	state := v.Routes.State()
+	meids := state.MEIDs
 	known := old.apps
 	if known == nil || !sameSlice(v.Apps, old.listed) {
 		known = compileApps(v.Apps, known)
 	}
 	return &snapshot{
-		version: v.TableVersion(), table: state.Table, meids: state.MEIDs,
+		version: v.TableVersion(), table: state.Table, meids: meids,
 		dead: v.Distribution.Dead, apps: known, listed: v.Apps, nodes: compileNodes(v.Members, old.nodes),
 		grants: v.Grants,
+		owners: sync.OnceValue(func() []string {
+			names, _ := meids.Owners()
+			return names
+		}),
 	}
 }
 

@@ -45,6 +45,8 @@ type EndpointStats struct {
 	// Losing is true if messages were dropped within [Config.IdleTimeout] because the endpoint was unreachable, and it
 	// has not been reached since.
 	Losing bool
+	// Overflowed is true if its full queue dropped messages within the last ten minutes.
+	Overflowed bool
 	// LastError is the text of the last connection failure.
 	LastError string
 
@@ -99,12 +101,19 @@ func (r *Relay) Stats() Stats {
 // maxNamed limits the endpoints that Problem names.
 const maxNamed = 3
 
-// Problem returns a human-readable warning about the endpoints that this node cannot reach, or "" if there are none.
+// overflowShown is how long a loss at a full queue is reported. It equals the time for lost events.
+const overflowShown = 10 * time.Minute
+
+// Problem returns a human-readable warning about the endpoints that this node cannot reach or whose queues overflowed, or ""
+// if there are none.
 func (s Stats) Problem() string {
-	var losing, detoured, problems []string
+	var losing, overflowed, detoured, problems []string
 	for _, e := range s.Endpoints {
 		if e.Losing {
 			losing = append(losing, e.Name)
+		}
+		if e.Overflowed {
+			overflowed = append(overflowed, e.Name)
 		}
 		if e.detoured {
 			detoured = append(detoured, e.Name)
@@ -113,6 +122,11 @@ func (s Stats) Problem() string {
 	if len(losing) > 0 {
 		problems = append(problems, "RMR messages were dropped recently because "+abbreviate(losing)+
 			" can't be reached: start the application, or change the routes")
+	}
+	if len(overflowed) > 0 {
+		problems = append(problems, "RMR messages were dropped in the last ten minutes because "+abbreviate(overflowed)+
+			" did not read them in time: restart the application if it hangs, add instances to its group, "+
+			"or give it a link and a message type of its own")
 	}
 	if len(detoured) > 0 {
 		problems = append(problems, "RMR messages for "+abbreviate(detoured)+
@@ -136,6 +150,7 @@ func (e *endpoint) stats() EndpointStats {
 	s.Dead = e.dead.Load() || e.full.Load()
 	s.detoured = e.detour() != nil
 	s.Losing = time.Since(e.lost) < e.relay.cfg.IdleTimeout
+	s.Overflowed = time.Since(e.overflowed) < overflowShown
 	if e.lastErr != nil {
 		s.LastError = e.lastErr.Error()
 	}

@@ -48,9 +48,14 @@ func (b *bridge) sendAsMessage(to topics.Messages, ev *delivery.Event) error {
 		return &delivery.Unsent{Reason: delivery.BadMEID, Text: fmt.Sprintf("MEID %q must not contain a zero byte", meid)}
 	}
 	err := b.send(&rmr.Message{Type: to.MType, SubID: to.SubID, MEID: meid, Payload: messagePayload(&parts)})
-	var large *rmr.SizeError
-	if errors.As(err, &large) {
+	if full, ok := errors.AsType[*relay.NoRoom](err); ok {
+		return &delivery.NoRoom{Freed: full.Freed}
+	}
+	if _, large := errors.AsType[*rmr.SizeError](err); large {
 		return &delivery.Unsent{Reason: delivery.TooLarge, Text: err.Error()}
+	}
+	if errors.Is(err, relay.ErrStopped) {
+		return delivery.ErrMessagesStopped
 	}
 	return err
 }

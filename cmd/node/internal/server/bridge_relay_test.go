@@ -84,6 +84,7 @@ func TestEventsAndMessagesThroughTheRelay(t *testing.T) {
 	case <-ctx.Done():
 		t.Fatal("the message never came as an event")
 	}
+	hub.Drain(ctx)
 	if s := hub.Stats().Total; s.Offered != 1 || s.Delivered != 1 {
 		t.Errorf("link offered, delivered = %d, %d, want 1, 1: an event made from a message crosses no link", s.Offered, s.Delivered)
 	}

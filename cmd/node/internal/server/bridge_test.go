@@ -148,6 +148,21 @@ func (l *recordingTap) Push(id topics.ID, ev *delivery.Event) {
 	l.got = append(l.got, string(rune('a'+id-1))+" "+string(messagePayload(&parts)))
 }
 
+func TestBridgeKeepsEventsThatTheRelayCannotTakeNow(t *testing.T) {
+	send := func(err error) error {
+		b := &bridge{send: func(*rmr.Message) error { return err }}
+		return b.sendAsMessage(topics.Messages{MType: 7, SubID: -1}, iceEvent(t, "message", proto.Encoding11, nil, nil))
+	}
+
+	freed := make(chan struct{})
+	if full, ok := errors.AsType[*delivery.NoRoom](send(&relay.NoRoom{Freed: freed})); !ok || full.Freed != freed {
+		t.Errorf("without room: got %v, want the relay's signal", full)
+	}
+	if err := send(relay.ErrStopped); !errors.Is(err, delivery.ErrMessagesStopped) {
+		t.Errorf("after the relay's stop: got %v", err)
+	}
+}
+
 // An event becomes a message subject to the cost and one-hop rules. An event made from a message crosses no link.
 func TestBridgeBetweenHubAndMessages(t *testing.T) {
 	seven := topics.ToMessages(topics.Messages{MType: 7, SubID: -1})
@@ -176,6 +191,7 @@ func TestBridgeBetweenHubAndMessages(t *testing.T) {
 	if reason, ok := b.arrive("a", &m); ok || reason != relay.TooLarge {
 		t.Errorf("a large one: %s, %t", reason, ok)
 	}
+	hub.Drain(t.Context())
 	if want := []string{"cheap"}; !slices.Equal(sent, want) {
 		t.Errorf("sent %q, want %q", sent, want)
 	}

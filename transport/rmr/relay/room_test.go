@@ -1,0 +1,235 @@
+package relay_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/fsm"
+	"floe/scripts/floetest/memnet"
+	"floe/transport/internal/tcpinfo"
+	"floe/transport/rmr/proto"
+	"floe/transport/rmr/relay"
+)
+
+// burst is several times what an endpoint's queue and connection hold.
+const burst = 40_000
+
+// pacedApp is an application that reads at a fixed rate.
+type pacedApp struct {
+	address string
+	got     atomic.Int64
+}
+
+// readEvery starts an application that pauses after each message.
+func readEvery(t *testing.T, pause time.Duration) *pacedApp {
+	l := listen(t)
+	a := &pacedApp{address: l.Addr().String()}
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		nc, err := l.Accept()
+		if err != nil {
+			return
+		}
+		defer nc.Close()
+		context.AfterFunc(t.Context(), func() { _ = nc.Close() })
+
+		frames := proto.NewReader(inSips{nc}, proto.DefaultLimit)
+		for wake.After(t.Context(), pause) {
+			if _, err := frames.Next(); err != nil {
+				return
+			}
+			a.got.Add(1)
+		}
+	})
+	t.Cleanup(func() {
+		_ = l.Close()
+		reading.Wait()
+	})
+	return a
+}
+
+// inSips keeps a reader's buffer from hiding its pace.
+type inSips struct{ net.Conn }
+
+func (c inSips) Read(b []byte) (int, error) { return c.Conn.Read(b[:min(len(b), 512)]) }
+
+// sendAsLink sends messages of type 1000 as a link does, and returns how long that took.
+func (n *node) sendAsLink(t *testing.T, messages int, meid string) time.Duration {
+	began := time.Now()
+	for sent := 0; sent < messages; {
+		err := n.Send(&proto.Message{Type: 1000, SubID: -1, MEID: []byte(meid), Payload: make([]byte, 256)})
+		if full, ok := errors.AsType[*relay.NoRoom](err); ok {
+			wake.After(t.Context(), time.Second, full.Freed)
+			continue
+		}
+		if err != nil {
+			t.Error(err)
+			break
+		}
+		sent++
+	}
+	return time.Since(began)
+}
+
+func TestLinkLosesNothingToEndpointsThatRead(t *testing.T) {
+	for name, route := range map[string]string{
+		"alone":                       "A",
+		"in a group of unequal speed": "A,B",
+		"beside a topic":              "A;topic:a",
+		"beside a withdrawn member":   "A,WITHDRAWN",
+		"beside an unreachable group": "A;DEAD",
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			a, b := readEvery(t, time.Millisecond), readEvery(t, 5*time.Millisecond)
+			withdrawn := readEvery(t, 0).address
+			n := start(t, relay.Config{})
+			addresses := strings.NewReplacer("DEAD", freePort(t), "WITHDRAWN", withdrawn, "A", a.address, "B", b.address)
+			n.load(t, "mse | 1000 | -1 | "+addresses.Replace(route))
+			n.group.apply(fsm.SetProbed{Dead: []string{withdrawn}})
+			n.current(t)
+			n.sendAsLink(t, 1, "")
+			time.Sleep(time.Hour) // a long silence does not make an endpoint frozen
+			n.sendAsLink(t, 1, "")
+			time.Sleep(time.Millisecond)
+
+			n.sendAsLink(t, burst, "")
+			time.Sleep(5 * time.Minute)
+
+			if got := a.got.Load() + b.got.Load(); got != burst+2 {
+				t.Errorf("%d of %d messages arrived", got, burst+2)
+			}
+			if problem := n.Stats().Problem(); problem != "" {
+				t.Errorf("problem %q, want none", problem)
+			}
+		})
+	}
+}
+
+func TestManyLinksShareAnEndpointAtItsSpeed(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const links, pause = 40, 10 * time.Microsecond
+		a := readEvery(t, pause)
+		n := start(t, relay.Config{Queue: 10})
+		n.load(t, "mse | 1000 | -1 | "+a.address)
+
+		began := time.Now()
+		var all sync.WaitGroup
+		for range links {
+			all.Go(func() { n.sendAsLink(t, 50, "") })
+		}
+		all.Wait()
+
+		if took := time.Since(began); took > links*50*pause {
+			t.Errorf("sending took %v, which is longer than reading", took)
+		}
+		if lost := n.Stats().Total.Lost(); lost != 0 {
+			t.Errorf("%d messages were dropped", lost)
+		}
+	})
+}
+
+func TestSlowEndpointDelaysNoFasterOneAndItsLossIsReported(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const pause = 50 * time.Microsecond
+		fast, slow := readEvery(t, pause), readEvery(t, 10*time.Millisecond)
+		n := start(t, relay.Config{})
+		n.load(t, "mse | 1000 | -1 | "+slow.address+";"+fast.address)
+
+		if took := n.sendAsLink(t, burst, ""); took > burst*pause {
+			t.Errorf("sending took %v, which is longer than the faster endpoint needs", took)
+		}
+		time.Sleep(9 * time.Minute)
+
+		if got := fast.got.Load(); got != burst {
+			t.Errorf("the faster endpoint got %d of %d messages", got, burst)
+		}
+		if got := n.Stats().Problem(); !strings.Contains(got, "because "+slow.address+" did not read them in time") {
+			t.Errorf("problem %q, want one that names only %s", got, slow.address)
+		}
+		time.Sleep(2 * time.Minute)
+		if got := n.Stats().Problem(); got != "" {
+			t.Errorf("problem %q remains", got)
+		}
+	})
+}
+
+func TestLinkWaitsForNoFrozenOrUnreachableEndpoint(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, relay.Config{})
+		n.load(t, "mse | 1000 | -1 | "+readEvery(t, time.Hour).address)
+		if took := n.sendAsLink(t, burst, ""); took < 10*time.Second || took > 13*time.Second {
+			t.Errorf("a frozen endpoint held the link up for %v, want about 10s", took)
+		}
+		if got := n.Stats().Problem(); !strings.Contains(got, "did not read them in time") {
+			t.Errorf("problem %q, want the loss at the frozen endpoint", got)
+		}
+
+		n.load(t, "mse | 1000 | -1 | "+freePort(t))
+		if took := n.sendAsLink(t, burst, ""); took > 0 {
+			t.Errorf("an unreachable endpoint held the link up for %v", took)
+		}
+	})
+}
+
+func TestLinkByMEIDWaitsOnlyIfNoOwnerHasRoom(t *testing.T) {
+	const meid = "gnb1"
+	memnet.Test(t, func(t *testing.T) {
+		owner := readEvery(t, time.Millisecond)
+		n := start(t, relay.Config{})
+		n.load(t, "mse | 1000 | -1 | %meid")
+		assign := func(meid, owner string) {
+			n.group.apply(fsm.ChangeRoutes{Blocks: parsed(t, "meid_map", []string{"mme_ar | " + owner + " | " + meid})})
+		}
+
+		assign(meid, owner.address)
+		n.sendAsLink(t, burst, meid)
+		if lost := n.Stats().Total.Lost(); lost != 0 {
+			t.Errorf("the only owner lost %d messages", lost)
+		}
+
+		assign("gnb2", readEvery(t, 0).address)
+		if took := n.sendAsLink(t, burst, meid); took > 0 {
+			t.Errorf("one owner held up the messages of the other for %v", took)
+		}
+	})
+}
+
+// inspectable is a connection whose send queue is visible, as on Linux.
+type inspectable struct{ *memnet.Conn }
+
+func (c inspectable) Unacked() (int, error)       { return c.Unacknowledged(), nil }
+func (c inspectable) Info() (tcpinfo.Info, error) { return tcpinfo.Info{}, nil }
+
+// Write continues only once a third of the buffer is free, as on Linux.
+func (c inspectable) Write(b []byte) (int, error) {
+	c.WaitWritable(time.Hour)
+	return c.Conn.Write(b)
+}
+
+func TestLinkWaitsForAReaderWhoseProgressTheSocketHides(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		a := readEvery(t, 500*time.Millisecond)
+		n := start(t, relay.Config{Queue: 100})
+		n.SetDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+			nc, err := memnet.For(t).DialContext(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return inspectable{nc.(*memnet.Conn)}, nil
+		})
+		n.load(t, "mse | 1000 | -1 | "+a.address)
+
+		n.sendAsLink(t, 1000, "")
+
+		if lost := n.Stats().Total.Lost(); lost != 0 {
+			t.Errorf("%d messages were dropped", lost)
+		}
+	})
+}
