@@ -86,6 +86,16 @@ func (a ailment) describeGroup() string {
 	return fmt.Sprintf("%s keeps failing on %s: %q; %s", who, what, fmt.Sprint(a.cause), next)
 }
 
+// MayReachWorkers reports whether the topic's events can reach a durable queue group. Those of another floe cluster are
+// not known here, so a durable link to one counts.
+func (t *Topic) MayReachWorkers() bool {
+	f := t.current()
+	return len(f.groups) > 0 || slices.ContainsFunc(f.hops, func(h hop) bool {
+		toCluster := h.target == 0 && h.logs.count > 0 && h.receivers[0].remote.Cluster != ""
+		return len(h.groups) > 0 || toCluster
+	})
+}
+
 // MayRepeat reports whether a queue group's sender, which has a worker, may send events again that are in flight. If not,
 // [Sender.Ready] is called once it may.
 func (r *Receiver) MayRepeat() bool {

@@ -67,6 +67,35 @@ func TestPowerCutRepeatsExactlyTheUnacknowledgedEventsOfAGroup(t *testing.T) {
 	})
 }
 
+func TestWhichLinksMayReachWorkers(t *testing.T) {
+	floe := &topics.Remote{Identity: topics.Identity{Name: "b"}, Cluster: "other", Topic: 1}
+	iceStorm := &topics.Remote{Identity: topics.Identity{Name: "b"}, Proxy: []byte("proxy")}
+	for name, test := range map[string]struct {
+		remote        *topics.Remote
+		durable, want bool
+	}{
+		"durable, to floe":     {remote: floe, durable: true, want: true},
+		"ordinary, to floe":    {remote: floe},
+		"durable, to IceStorm": {remote: iceStorm, durable: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDurableTopic(t, func(t *testing.T, run *durableRun) {
+				topic := "a"
+				if !test.durable {
+					topic = "ordinary"
+					run.g.create(topic)
+				}
+				if _, err := run.g.Commit(fsm.Link{From: topic, Remote: test.remote}); err != nil {
+					t.Fatal(err)
+				}
+				if got := run.Topic(topic).MayReachWorkers(); got != test.want {
+					t.Errorf("got %t", got)
+				}
+			})
+		})
+	}
+}
+
 func TestBatchThatIsSetAsideIsLoggedOnceWithItsFirstCauses(t *testing.T) {
 	withRetry(t, func(t *testing.T, run *durableRun) {
 		var log strings.Builder

@@ -22,13 +22,21 @@ const headerContext = "Floe-Context"
 // appendContext appends a context as headers.
 func appendContext(dst []byte, c proto.Context) []byte {
 	ambiguous := false
+	var further []byte
 	for key, value := range c.All() {
+		if string(key) == keyRepeated {
+			further = value
+			continue
+		}
 		start := len(dst)
 		dst = appendValue(appendName(dst, key), value)
 		if bytes.IndexByte(key, '%') >= 0 || bytes.IndexByte(value, '%') >= 0 {
 			name, text, _ := splitHeader(string(dst[start:]))
 			ambiguous = ambiguous || contextKey(name) != string(key) || contextValue(text) != string(value)
 		}
+	}
+	if further != nil {
+		dst = appendFurtherValues(dst, further)
 	}
 	if ambiguous {
 		dst = appendValue(append(dst, headerContext...), base64.StdEncoding.AppendEncode(nil, c))
@@ -107,6 +115,7 @@ func contextOf(block []byte) map[string]string {
 		exact, _ := base64.StdEncoding.DecodeString(last)
 		d := proto.NewDecoder(exact, proto.Encoding11)
 		if entries := d.StringDict(); d.Err() == nil && string(appendContext(nil, exact))+"\r\n" == string(lines[start:]) {
+			delete(entries, keyRepeated)
 			return entries
 		}
 	}

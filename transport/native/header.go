@@ -36,14 +36,22 @@ func (c *converter) keep(b []byte) {
 	}
 }
 
-// event converts a message to a pooled event, which the caller must release.
-func (c *converter) event(m *Msg) *delivery.Event {
+// event converts a message to a pooled event, which the caller must release. It has the first value of each header.
+func (c *converter) event(m *Msg) *delivery.Event { return c.eventFor(nil, m) }
+
+// eventFor is like event, and keeps the further values of headers if a worker may get the event from t, which may be nil.
+func (c *converter) eventFor(t *delivery.Topic, m *Msg) *delivery.Event {
 	operation, mode, encapsulated := DefaultOperation, proto.ModeNormal, false
 	var context proto.Context
 	var cost int32
 	payload := m.Data[m.Header:]
 	if m.Header > 0 {
-		fields := parseHeader(m.Data[:m.Header])
+		fields, repeats := parseHeader(m.Data[:m.Header])
+		if repeats && t != nil && t.MayReachWorkers() {
+			if further := furtherValues(m.Data[:m.Header]); further != "" {
+				fields[keyRepeated] = further
+			}
+		}
 		if name := fields[headerOperation]; name != "" {
 			operation = name
 		}
@@ -76,15 +84,17 @@ func isEncapsulation(b []byte) bool {
 	return d.Err() == nil && d.Left() == 0
 }
 
-// parseHeader returns the first value of each header.
-func parseHeader(block []byte) map[string]string {
-	fields := map[string]string{}
+// parseHeader returns the first value of each header, and whether any has more.
+func parseHeader(block []byte) (map[string]string, bool) {
+	fields, repeats := map[string]string{}, false
 	for name, value := range headersOf(block) {
-		if _, repeated := fields[name]; !repeated {
+		if _, repeated := fields[name]; repeated {
+			repeats = true
+		} else {
 			fields[name] = value
 		}
 	}
-	return fields
+	return fields, repeats
 }
 
 // headersOf yields the names and values of a header block. It replaces invalid UTF-8, which Ice does not allow.

@@ -102,6 +102,7 @@ func received(topic string, ev *delivery.Event) Received {
 			r.Context[string(k)] = string(v)
 		}
 	}
+	delete(r.Context, keyRepeated) // a follower, which gets the message itself, has no such entry either
 	if !isUTF8(r.Context) {
 		r.RawContext = proto.NewContext(r.Context)
 	}

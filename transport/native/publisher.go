@@ -38,7 +38,7 @@ func (p *publisher) Publish(name []byte, m *Msg) bool {
 		p.router.reached = false
 	}
 	if p.asEvents {
-		ev := p.converter.event(m)
+		ev := p.converter.eventFor(p.topic, m)
 		p.current = *m
 		p.topic.PublishVia(ev, p.router.burst, (*messageSink)(p))
 		p.current = Msg{}
@@ -73,7 +73,7 @@ func (p *publisher) Store(name []byte, m *Msg) bool {
 		return false
 	}
 	p.current = Msg{Data: m.Data, Header: m.Header}
-	ev := p.converter.event(&p.current)
+	ev := p.converter.eventFor(p.topic, &p.current)
 	p.topic.StoreVia(ev, p.router.burst, (*messageSink)(p))
 	p.current = Msg{}
 	ev.Release()
@@ -102,7 +102,7 @@ func (p *publisher) Fits(name []byte, m *Msg) bool {
 	if !asEvents {
 		return true
 	}
-	ev := new(converter).event(m)
+	ev := new(converter).eventFor(t, m)
 	defer ev.Release()
 	return len(ev.Tail) <= t.MaxTail(ev.Cost)
 }

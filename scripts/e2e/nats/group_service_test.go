@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
 	"floe/scripts/floetest"
@@ -67,4 +69,30 @@ func TestErrorsOfAServiceAreSetAsideAndReplayed(t *testing.T) {
 		return nil
 	})
 	waitGroupBacklog(t, n1, "orders", 0)
+}
+
+func TestRepeatedHeaderSurvivesAKillAndAReplay(t *testing.T) {
+	t.Parallel()
+	n1, n2 := startOrders(t)
+	tags := []string{"b", "a, c", "b", "100%"}
+	shop := connectNATS(t, n1)
+	shop.must(shop.PublishMsg(&nats.Msg{Subject: "orders", Data: []byte("tagged"), Header: nats.Header{"Tag": tags}}))
+	shop.flush()
+	shop.Close()
+	n1.Kill()
+	n1.Start()
+	n1.WaitReady()
+
+	w := joinGroup(connectNATS(t, n2), "orders")
+	first := w.expect("tagged")
+	w.client.must(first.Term())
+	w.expectDone(n1, "orders")
+	n2.Must("failed", "replay", "orders")
+
+	want := nats.Header{"Tag": tags, "floe.id": {idOf(t, first)}}
+	for _, m := range []*nats.Msg{first, w.expect("tagged")} {
+		if d := cmp.Diff(want, m.Header); d != "" {
+			t.Error(d)
+		}
+	}
 }
