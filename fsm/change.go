@@ -115,6 +115,12 @@ type ServerChange struct {
 	Is  string `codec:"i,omitempty"`
 }
 
+// RemovesByName reports whether an op of this kind names the topic, link, subscriber or queue group that it removes. Only
+// such an op discards a durable backlog.
+func (k Kind) RemovesByName() bool {
+	return k == KindDestroyTopic || k == KindUnlink || k == KindUnsubscribe || k == KindDropGroup
+}
+
 // OfContent reports whether the change affected the graph or the routes.
 func (c *Change) OfContent() bool {
 	return c.Cut || c.Kind == KindCommitRestore ||

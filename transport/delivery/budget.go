@@ -67,6 +67,8 @@ type Budget struct {
 	failed *failed.Dir
 	saved  atomic.Pointer[[]*savedBacklog] // not resumed yet; replaced under the hub's lock
 
+	orphans atomic.Pointer[orphanage] // replaced under the hub's lock
+
 	// recording is a semaphore with one slot, for the queue group that sets events aside. The budget does not count their
 	// lines, so the other groups must not prepare theirs meanwhile.
 	recording chan struct{}
@@ -97,13 +99,14 @@ func newBudget(c BudgetConfig, dir spool.FS) *Budget {
 	}
 	b := &Budget{config: c, health: health{log: c.Log}, failed: failed.In(c.SpoolDir), recording: make(chan struct{}, 1)}
 	b.store = backlog.New(backlog.Config{
-		FS: dir, Memory: c.Memory, SpoolBytes: c.SpoolBytes, Sync: c.Sync, Stall: c.Stall, Beside: b.failed.Measure,
+		FS: dir, Memory: c.Memory, SpoolBytes: c.SpoolBytes, Sync: c.Sync, Stall: c.Stall, Beside: b.failed.MeasureIfDue,
 		Failed: b.health.failed, Full: b.health.full, Corrupt: func() { b.health.errors.Add(1) },
 		LostSaved: func(owner []byte, events int, cause error) {
 			b.reportDrop(new(parseOwner(owner)).describe(), events, cause)
 		},
 	})
 	b.setSaved(nil)
+	b.setOrphans(nil)
 	return b
 }
 
@@ -125,18 +128,23 @@ func (b *Budget) Open() error {
 		return err
 	}
 	var saved []*savedBacklog
+	var orphans []*orphan
 	for _, s := range found.Saved {
-		if next := (&savedBacklog{parseOwner(s.Owner), s.Cursor}); next.Durable && next.events() == 0 {
+		switch next := (&savedBacklog{parseOwner(s.Owner), s.Cursor}); {
+		case next.Durable && next.events() == 0:
 			s.Cursor.Close()
-		} else {
+		case next.Orphan:
+			orphans = append(orphans, settledOrphan(*next))
+		default:
 			saved = append(saved, next)
 		}
 	}
 	b.setSaved(saved)
+	b.setOrphans(orphans)
 	b.health.noteSetAside(found.SetAside)
 	switch {
 	case found.Corrupt != nil:
-		b.reportManifest(found.Corrupt, len(saved))
+		b.reportManifest(found.Corrupt, len(saved)+len(orphans))
 	case !found.Clean && slices.ContainsFunc(saved, func(s *savedBacklog) bool { return !s.Durable }):
 		b.config.Log.Warn("the node did not stop cleanly, so its backlogs may lack the events of the last moments")
 	case found.Discarded > 0 && !found.Clean && b.config.Sync == 0: // otherwise they were delivered, or were for streams

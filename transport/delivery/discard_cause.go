@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -54,8 +55,7 @@ func (h *Hub) reportDiscards() {
 	if len(pending) == 0 {
 		return
 	}
-	changes, _ := h.cluster.View().History.After(0)
-	past := pastRemovalsIn(changes)
+	past := removalsAfter(h.cluster.View(), 0)()
 	for _, d := range pending {
 		from := party{kind: "subscriber", topic: d.Topic, name: d.Receiver}
 		if past.isLink(d) {
@@ -73,19 +73,27 @@ func (h *Hub) reportDiscards() {
 	}
 }
 
-// pastRemovals holds the latest change that removed each topic, link and subscription.
+// pastRemovals holds the changes that removed each topic, link and subscription.
 type pastRemovals struct {
 	topics        map[topics.ID]*fsm.Change
-	links         map[uint64]*fsm.Change    // by serial
-	subscriptions map[[2]string]*fsm.Change // by topic and identity, because the history has no serials for them
-	groups        map[[2]string]bool        // likewise; whether the subscription was a queue group
-	restored      bool                      // the history begins with the restoration of a backup
+	links         map[uint64]*fsm.Change      // by serial
+	subscriptions map[[2]string][]*fsm.Change // by topic and identity, because the history has no serials for them
+	groups        map[[2]string]bool          // likewise; whether the subscription was a queue group
+	restored      bool                        // the history begins with the restoration of a backup
+}
+
+// removalsAfter returns the removals after an index. It reads the history only if they are needed.
+func removalsAfter(v *fsm.View, index uint64) func() pastRemovals {
+	return sync.OnceValue(func() pastRemovals {
+		changes, _ := v.History.After(index)
+		return pastRemovalsIn(changes)
+	})
 }
 
 func pastRemovalsIn(changes []*fsm.Change) pastRemovals {
 	r := pastRemovals{
 		topics: map[topics.ID]*fsm.Change{}, links: map[uint64]*fsm.Change{},
-		subscriptions: map[[2]string]*fsm.Change{}, groups: map[[2]string]bool{},
+		subscriptions: map[[2]string][]*fsm.Change{}, groups: map[[2]string]bool{},
 	}
 	for _, c := range changes {
 		r.restored = r.restored || c.Kind == fsm.KindCommitRestore
@@ -102,12 +110,27 @@ func pastRemovalsIn(changes []*fsm.Change) pastRemovals {
 		for _, s := range c.Subscriptions {
 			if !s.Made {
 				key := [2]string{s.Topic, labelOf(s.Identity)}
-				r.subscriptions[key] = c
+				r.subscriptions[key] = append(r.subscriptions[key], c)
 				r.groups[key] = s.Group
 			}
 		}
 	}
 	return r
+}
+
+// ofSubscription returns the removal of the subscription that existed at an index, or the latest if that is 0. It returns
+// nil if the history has none.
+func (r pastRemovals) ofSubscription(topic, label string, index uint64) (found *fsm.Change) {
+	for _, c := range slices.Backward(r.subscriptions[[2]string{topic, label}]) {
+		if index == 0 {
+			return c
+		}
+		if c.Index <= index {
+			break
+		}
+		found = c
+	}
+	return found
 }
 
 // isLink also recognizes a link whose events came in a hand-over, which gives only its serial.
@@ -143,9 +166,9 @@ func (r pastRemovals) cause(d Discard) (text string, requested bool) {
 	case r.isLink(d):
 		what, by = "the link was removed", r.links[d.Serial]
 	case r.isGroup(d):
-		what, by = "the queue group was removed", r.subscriptions[[2]string{d.Topic, d.Receiver}]
+		what, by = "the queue group was removed", r.ofSubscription(d.Topic, d.Receiver, 0)
 	default:
-		what, by = "the subscription was removed", r.subscriptions[[2]string{d.Topic, d.Receiver}]
+		what, by = "the subscription was removed", r.ofSubscription(d.Topic, d.Receiver, 0)
 	}
 	switch {
 	case by == nil && r.restored:

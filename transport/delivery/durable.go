@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"floe/fsm"
@@ -78,6 +79,12 @@ func (f *fanout) logsReached(came Came, cost int32) durableLogs {
 		}
 	}
 	return d
+}
+
+// stillStores reports whether a published event reaches a log that has a durable cursor.
+func (f *fanout) stillStores(cost int32) bool {
+	stores := func(receivers []*Receiver) bool { return len(receivers) > 0 && receivers[0].events.HasDurable() }
+	return stores(f.own) || slices.ContainsFunc(f.hops, func(h hop) bool { return topics.Passes(h.cost, cost) && stores(h.receivers) })
 }
 
 // admission is the outcome of publishing one event. The zero value means that it can be acknowledged at once.

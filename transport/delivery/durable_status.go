@@ -135,7 +135,12 @@ func (h *Hub) failedProblems() finding.List {
 	for _, f := range h.budget.failed.Files() {
 		files = append(files, finding.Finding{Code: finding.EventsFailed, Topic: f.For.Topic, Text: h.describeFailed(f)})
 	}
-	return shorten(files, "files with failed events are set aside in that directory; see floe failed list")
+	var orphans finding.List
+	for _, o := range h.budget.orphans.Load().list {
+		orphans = append(orphans, finding.Finding{Code: finding.EventsFailed, Topic: o.describe().Topic, Text: h.describeOrphan(o)})
+	}
+	return slices.Concat(shorten(files, "files with failed events are set aside in that directory; see floe failed list"),
+		shorten(orphans, "backlogs of removed receivers are set aside; see floe failed list"))
 }
 
 // spoolProblems explains why durable topics refuse events for lack of a spool or of space in it.
@@ -146,9 +151,13 @@ func (h *Hub) spoolProblems() (problems finding.List) {
 		return finding.Of(finding.Spool, "the spool is off, so durable topics refuse events; set --spool-bytes")
 	}
 	add := func(effect string, owner []byte, events, bytes int) {
-		whose := new(parseOwner(owner)).describe()
-		text := fmt.Sprintf("%s: %s holds %d events in %d bytes; bring it back or remove it%s",
-			effect, whose.party().resolve(v), events, bytes, ageAdvice(v, whose.Topic))
+		holder := parseOwner(owner)
+		whose := holder.describe()
+		remedy := "bring it back or remove it" + ageAdvice(v, whose.Topic)
+		if holder.Orphan {
+			remedy = "it was removed, so use floe failed replay or floe failed discard, or raise --spool-bytes"
+		}
+		text := fmt.Sprintf("%s: %s holds %d events in %d bytes; %s", effect, whose.party().resolve(v), events, bytes, remedy)
 		problems = append(problems, finding.Finding{Code: finding.Spool, Topic: whose.Topic, Text: text})
 	}
 	if owner, held := store.Full(); owner != nil {

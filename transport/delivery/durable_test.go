@@ -185,7 +185,7 @@ func TestAcknowledgedEventsOutliveTheirPolicy(t *testing.T) {
 	})
 }
 
-func TestUnreachableDurableSubscriberIsKeptAndThenRemovedWithItsCount(t *testing.T) {
+func TestUnreachableDurableUUIDIsKeptAndThenRemovedWithItsCount(t *testing.T) {
 	for _, c := range []struct {
 		class Class
 		retry string
@@ -194,8 +194,8 @@ func TestUnreachableDurableSubscriberIsKeptAndThenRemovedWithItsCount(t *testing
 		virtual.Test(t, func(t *testing.T) {
 			g, o, discards := newGroup(), newOpener(), make(chan Discard, 1)
 			g.create("a")
-			g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: c.retry})
-			o.setFail("s", &Failure{Class: c.class, Err: errors.New("down")})
+			g.subscribe("a", modelUUID, topics.Setting{Key: "retryCount", Value: c.retry})
+			o.setFail(modelUUID, &Failure{Class: c.class, Err: errors.New("down")})
 			h := start(t, Config{Cluster: g, Opener: o, Budget: openBudgetOn(t, syncedConfig(t), crashfs.New()),
 				Discarded: func(d Discard) { discards <- d }})
 			began := time.Now()

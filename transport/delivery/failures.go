@@ -72,12 +72,12 @@ type action struct {
 type verb int
 
 const (
-	carryOn    verb = iota
-	backOff         // stop sending, and call resume after the delay
-	sendNext        // wake the sender
-	dropEvents      // drop the rejected events, and report that
-	setAside        // write the event in flight to a file, and call stored or notStored
-	remove          // have the reaper remove the receiver
+	carryOn             verb = iota
+	backOff                  // stop sending, and call resume after the delay
+	sendNext                 // wake the sender
+	setAsideInSpareRoom      // set the rejected events aside while later ones go on; call kept if they have to stay
+	setAside                 // write the event in flight to a file, and call stored or notStored
+	remove                   // have the reaper remove the receiver
 )
 
 // active reports whether the receiver may be sent events.

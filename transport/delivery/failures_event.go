@@ -63,9 +63,16 @@ func (m *failures) unanswered(due, sendTimeout time.Duration, s situation) error
 func (m *failures) reject(f Failure, event uint32, events int, s situation) action {
 	if f.Class == Unwilling && s.retry == 0 {
 		m.last.failure = f
-		return action{verb: dropEvents}
+		return action{verb: setAsideInSpareRoom}
 	}
 	m.repeats.add(f, event, events)
+	return m.review(s)
+}
+
+// kept records events that could neither be set aside in spare room, nor be dropped. They are repeated.
+func (m *failures) kept(cause error, event uint32, events int, s situation) action {
+	m.counting = s.now // it is not absent
+	m.repeats.add(Failure{Unwilling, cause}, event, events)
 	return m.review(s)
 }
 

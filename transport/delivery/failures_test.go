@@ -49,7 +49,7 @@ func (m *failuresModel) act(a action) {
 	switch a.verb {
 	case backOff:
 		m.wakes = m.now.Add(a.delay)
-	case dropEvents:
+	case setAsideInSpareRoom:
 		if m.retry > 0 {
 			m.t.Fatal("an event is dropped although the policy repeats it")
 		}

@@ -222,8 +222,30 @@ func (t *Topic) add(r *Receiver) {
 	t.hub.removals.track(t)
 }
 
-// drop closes a receiver and adds its counts to the hub's total. cause is nil if the hub stops.
-func (t *Topic) drop(r *Receiver, cause error) {
+// remove closes a receiver that the state no longer has. Its backlog is dropped or set aside.
+func (t *Topic) remove(r *Receiver, cause error, past func() pastRemovals) {
+	owner := r.identify()
+	r.mu.Lock()
+	empty := r.queue.Counts().Queued == 0
+	r.mu.Unlock()
+	if empty {
+		t.drop(r, cause)
+		return
+	}
+	fate := owner.fate(cause, past)
+	if fate == discarded {
+		t.drop(r, cause)
+		return
+	}
+
+	t.forget(r)
+	cursor, counts := r.abandon()
+	t.addGone(counts)
+	t.hub.addOrphans(&orphan{savedBacklog: savedBacklog{owner, cursor}, fate: fate})
+}
+
+// forget takes a receiver out of the hub's lists.
+func (t *Topic) forget(r *Receiver) {
 	h := t.hub
 	if delete(t.receivers, r.serial); len(t.receivers) == 0 {
 		delete(h.open, t)
@@ -232,6 +254,12 @@ func (t *Topic) drop(r *Receiver, cause error) {
 	delete(h.removals.missing, r)
 	h.removals.release(t)
 	h.reaper.withdraw(r)
+}
+
+// drop closes a receiver and adds its counts to the hub's total. cause is nil if the hub stops.
+func (t *Topic) drop(r *Receiver, cause error) {
+	h := t.hub
+	t.forget(r)
 	if cause == nil {
 		h.gone.add(r.close(Stopped))
 		return
@@ -242,12 +270,16 @@ func (t *Topic) drop(r *Receiver, cause error) {
 	}
 	r.mu.Unlock()
 	counts := r.close(Removed)
-	h.gone.add(counts)
+	t.addGone(counts)
+	h.discard(new(r.identify()), int(counts.Dropped[Removed]), cause)
+}
+
+func (t *Topic) addGone(counts Counts) {
+	t.hub.gone.add(counts)
 	if t.gone == nil {
 		t.gone = new(Counts)
 	}
 	t.gone.add(counts)
-	h.discard(new(r.identify()), int(counts.Dropped[Removed]), cause)
 }
 
 func hasLink(g *topics.Topic, serial uint64) bool {

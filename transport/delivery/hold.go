@@ -88,7 +88,8 @@ func (h *Hub) copyProblems() []string {
 		return nil
 	}
 	waiting, _ := h.Backlog()
-	if waiting == 0 {
+	waiting -= h.OrphanedEvents()
+	if waiting <= 0 {
 		return nil
 	}
 	events := fmt.Sprintf("%d events are", waiting)

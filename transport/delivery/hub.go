@@ -19,6 +19,7 @@ import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/ice/proto"
+	"floe/transport/seldom"
 )
 
 // Cluster gives the hub access to the replicated state. *cluster.Node implements it.
@@ -125,9 +126,11 @@ type Hub struct {
 	topics   sync.Map // topics.ID -> *Topic
 	names    nameCache
 
-	idPrefix   string // random; see stamp
-	lastID     atomic.Uint64
-	policyWork wake.Signal // see checkPolicies
+	idPrefix     string // random; see stamp
+	lastID       atomic.Uint64
+	policyWork   wake.Signal          // see checkPolicies
+	orphanWork   wake.Signal          // see watchOrphans
+	refusalLines seldom.Lines[uint64] // by serial
 
 	mu      sync.Mutex
 	open    map[*Topic]struct{} // topics that have receivers
@@ -162,7 +165,7 @@ func New(config Config) *Hub {
 	h := &Hub{
 		config: config, log: config.Log, cluster: config.Cluster, budget: config.Budget, sink: noSink{},
 		open: make(map[*Topic]struct{}), idPrefix: rand.Text()[:16] + "-", policyWork: wake.NewSignal(),
-		removals: newRemovals(), discards: discardQueue{added: wake.NewSignal()},
+		orphanWork: wake.NewSignal(), removals: newRemovals(), discards: discardQueue{added: wake.NewSignal()},
 	}
 	h.adopted.L = &h.mu
 	h.limits.Store(&config.Queue)
@@ -230,6 +233,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	wg.Go(func() { h.reaper.run(ctx) })
 	wg.Go(func() { h.budget.logSlow(ctx) })
 	wg.Go(func() { h.watchDiscards(ctx) })
+	wg.Go(func() { h.watchOrphans(ctx) })
 	wg.Go(func() { h.checkPolicies(ctx) })
 	wg.Go(func() { h.pruneAfterChanges(ctx) })
 	for ctx.Err() == nil {
@@ -262,7 +266,7 @@ func (h *Hub) sweep() {
 func (h *Hub) view() *fsm.View {
 	v := h.cluster.View()
 	if lineageOf(v) != h.lineage && v.ClusterID != "" {
-		h.closeOpen(ErrOtherCluster)
+		h.eachOpen(func(t *Topic, r *Receiver) { t.remove(r, ErrOtherCluster, nil) })
 		h.lineage = lineageOf(v)
 	}
 	h.followCopy(v)
@@ -307,14 +311,14 @@ func (h *Hub) closeAll() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.stopped = true
-	h.closeOpen(nil)
+	h.eachOpen(func(t *Topic, r *Receiver) { t.drop(r, nil) })
 	h.dropFanouts()
 }
 
-func (h *Hub) closeOpen(cause error) {
+func (h *Hub) eachOpen(visit func(*Topic, *Receiver)) {
 	for t := range h.open {
 		for _, r := range t.receivers {
-			t.drop(r, cause)
+			visit(t, r)
 		}
 	}
 }

@@ -27,7 +27,7 @@ const (
 type lossKind int
 
 const (
-	lostByRefusal    lossKind = iota // a subscriber threw, and its policy repeats nothing
+	lostByRefusal    lossKind = iota // a subscriber threw, its policy repeats nothing, and there was no spare room
 	lostFromQueue                    // the spool could not keep or read them, or the sender gave them up
 	lostWithReceiver                 // their subscription, link or topic is gone
 	lostWithOthers                   // the sum of the smallest of lostWithReceiver beyond maxReported
@@ -217,7 +217,7 @@ func (s *lossSeries) describe(node string) string {
 	switch l.kind {
 	case lostByRefusal:
 		return fmt.Sprintf("subscriber %q of topic %q refused and so lost %s, most recently at %s: %q; "+
-			"a policy with --retry repeats such events", l.from.name, l.from.topic, eventCount(s.total), at, l.cause)
+			"failed events have used up their room in the spool: replay or discard them (see floe failed list), or raise --spool-bytes", l.from.name, l.from.topic, eventCount(s.total), at, l.cause)
 	case lostFromQueue:
 		text := fmt.Sprintf("%d queued events were dropped, most recently at %s for %s: %s", s.total, at, l.from, l.cause)
 		if l.harmless { // the kernel goes on sending what was written before the close

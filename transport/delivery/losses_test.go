@@ -80,21 +80,6 @@ func TestLossOfDurableEventsIsAProblemUnlessItWasRequested(t *testing.T) {
 				d.subscriber().Drop(ev, TooLarge)
 			}
 		}, `subscriber "s" of topic "a": too_large`, ""},
-		"absent for too long": {func(d *durableRun) {
-			for range 61 {
-				d.subscriber().Fail(crashed)
-				time.Sleep(time.Minute)
-			}
-		}, "removed after a failure", ""},
-		"removed by another node":    {(*durableRun).reapElsewhere, "removed as dead", ""},
-		"removed during a restart":   {func(d *durableRun) { d.restartAfter(d.reapElsewhere) }, "removed as dead", ""},
-		"removed during a hand-over": {func(d *durableRun) { d.handOverAfter(d.reapElsewhere) }, "removed as dead", ""},
-		"removed before the history begins": {func(d *durableRun) {
-			d.crash()
-			d.reapElsewhere()
-			d.restartIn(func(v *fsm.View) { v.History = fsm.View{}.History })
-		}, "the subscription was removed", ""},
-		"another cluster": {func(d *durableRun) { d.restartIn(func(v *fsm.View) { v.ClusterID = "other" }) }, "another cluster", ""},
 		"segment deleted": {func(d *durableRun) {
 			d.restartAfter(func() { d.disk.Remove(segment) })
 			d.takeAll()

@@ -22,7 +22,8 @@ func (m *model) deliverAll() {
 
 	for _, n := range m.nodes {
 		m.drain(n)
-		if n.hub.FailedEvents() == 0 {
+		time.Sleep(time.Second) // for the events that are being set aside
+		if !n.hasSetAside() {
 			continue
 		}
 
@@ -41,7 +42,7 @@ func (m *model) drain(n *modelNode) {
 			s.take(1000)
 			s.acknowledge(func() bool { return true })
 		}
-		if waiting, inFlight := n.hub.Backlog(); waiting+inFlight == 0 {
+		if waiting, inFlight := n.hub.Backlog(); waiting+inFlight == n.orphanedEvents() {
 			return
 		}
 		time.Sleep(20 * time.Millisecond)

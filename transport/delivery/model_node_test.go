@@ -39,6 +39,8 @@ func newModelNode(m *model, name string) *modelNode {
 
 func (n *modelNode) String() string { return n.name }
 
+func (n *modelNode) hasSpareRoom() bool { return n.hub.budget.config.SpoolBytes > 0 }
+
 func (n *modelNode) hasPower() bool { return n.afterCut.Load() == nil }
 
 func (n *modelNode) start(spoolBytes int64) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -30,7 +31,10 @@ var modelOperations = []struct {
 	{weight: 8, run: (*model).handOver},
 	{weight: 2, run: (*model).setAside},
 	{weight: 2, run: (*model).replay},
-	{weight: 2, run: (*model).addOrRemoveReceiver},
+	{weight: 3, run: (*model).throw},
+	{weight: 4, run: (*model).addOrRemoveReceiver},
+	{weight: 1, run: (*model).removeWhileDown},
+	{weight: 1, run: (*model).pruneTopic},
 	{weight: 1, run: (*model).moveLink},
 	{weight: 3, run: (*model).changePolicy},
 	{weight: 4, run: (*model).restart},
@@ -127,7 +131,31 @@ func (m *model) setAside(n *modelNode) {
 	}
 }
 
+// throw leaves the events owed too, unless the node has no room for them.
+func (m *model) throw(n *modelNode) {
+	for _, s := range m.someSenders(n) {
+		if s.account.isGroup() || s.account.Link || len(s.held) == 0 || !s.receiver.Durable() {
+			continue
+		}
+
+		i := m.random.IntN(len(s.held))
+		s.log("throws on", s.held[i:i+1])
+		if !n.hasSpareRoom() {
+			delete(s.account.owed, s.numbers[s.held[i]])
+		}
+		s.receiver.Reject(Failure{Unwilling, errors.New("the database is down")}, s.held[i])
+		s.held = slices.Delete(s.held, i, i+1)
+	}
+}
+
+// replay brings all receivers back, as an operator would, and delivers what the node has set aside.
 func (m *model) replay(n *modelNode) {
+	if !n.hasSetAside() {
+		return
+	}
+	m.restoreReceivers()
+	m.replayOrphans(n)
+
 	_, err := n.hub.GiveFailed(func(_ string, lines []byte) error {
 		for line := range strings.Lines(string(lines)) {
 			name, operation, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -145,50 +173,9 @@ func (m *model) replay(n *modelNode) {
 }
 
 func (m *model) redeliver(n *modelNode, a *account, operation string) error {
-	if !a.exists {
-		return nil
-	}
-
 	ev := event(operation, nil)
 	m.log("%s: redeliver %d to %s", n, modelNumber(ev), a)
 	return n.hub.Topic(a.topic).Redeliver(m.t.Context(), a.Recipient, ev)
-}
-
-func (m *model) addOrRemoveReceiver(*modelNode) {
-	for _, a := range m.accounts {
-		if !a.exists {
-			m.addReceiver(a)
-			return
-		}
-	}
-	m.removeReceiver(drawOne(m, m.accounts...))
-}
-
-func (m *model) addReceiver(a *account) {
-	m.log("add %s to %s", a, a.topic)
-	switch {
-	case a.Link:
-		m.commit(fsm.Link{From: a.topic, Remote: &topics.Remote{Identity: a.Identity}})
-	case a.isGroup():
-		m.commit(fsm.AddGroup{Topic: a.topic, Name: a.Identity.Name})
-	default:
-		m.commit(fsm.Subscribe{Topic: a.topic, Subscription: topics.Subscription{Identity: a.Identity}})
-	}
-	a.exists = true
-}
-
-func (m *model) removeReceiver(a *account) {
-	m.log("remove %s", a)
-	switch {
-	case a.Link:
-		m.commit(fsm.Unlink{From: a.topic, Target: a.Identity})
-	case a.isGroup():
-		m.commit(fsm.DropGroup{Topic: a.topic, Name: a.Identity.Name})
-	default:
-		m.commit(fsm.Unsubscribe{Topic: a.topic, Identity: a.Identity})
-	}
-	a.exists = false
-	clear(a.owed)
 }
 
 func (m *model) moveLink(*modelNode) {
@@ -299,7 +286,7 @@ func (m *model) salvage(n *modelNode) {
 	n.kill()
 	n.disk = crashfs.New()
 	n.start(modelSpoolBytes)
-	m.makeTopicsDurable()
+	m.restoreReceivers()
 	m.noteFault()
 
 	backlogs, err := salvageBacklogs(old)

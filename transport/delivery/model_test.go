@@ -37,6 +37,8 @@ func TestEveryConfirmedEventIsAccountedFor(t *testing.T) {
 }
 
 // model records which events three hubs owe to each receiver. Events are numbered in the order of their publishing.
+// A confirmed durable event stays owed until it is acknowledged or too old, or a user removes its receiver by name. The
+// only exceptions are a UUID that floe has removed, and a node without spare room.
 type model struct {
 	t      *testing.T
 	random *rand.Rand
@@ -44,6 +46,7 @@ type model struct {
 
 	cluster  *fakeGroup
 	nodes    []*modelNode
+	down     *modelNode // usually nil
 	accounts []*account
 	events   []modelEvent
 
@@ -75,6 +78,8 @@ func (a *account) String() string { return a.Identity.Name }
 
 var modelTopics = []string{"a", "b"}
 
+const modelUUID = "6f1c1f0e-8a57-4c52-9d1e-2b7c0a5e4f31"
+
 func newModel(t *testing.T, seed uint64) *model {
 	m := &model{t: t, random: rand.New(rand.NewPCG(seed, 0)), cluster: newGroup(), faulty: seed%3 != 0}
 	t.Cleanup(func() {
@@ -92,6 +97,7 @@ func newModel(t *testing.T, seed uint64) *model {
 	m.openAccount("a", Recipient{Identity: topics.Identity{Name: "topic.link1"}, Link: true})
 	m.openAccount("b", Recipient{Identity: topics.Identity{Name: "ice2"}})
 	m.openAccount("b", Recipient{Identity: topics.Identity{Name: "ice3"}})
+	m.openAccount("b", Recipient{Identity: topics.Identity{Name: modelUUID}})
 	m.openAccount("b", Recipient{Identity: topics.Identity{Name: "topic.link2"}, Link: true})
 
 	for _, name := range []string{"n1", "n2", "n3"} {
@@ -166,7 +172,9 @@ func (m *model) commit(op fsm.Op) {
 	}
 
 	for _, n := range m.nodes {
-		n.hub.sweep()
+		if n != m.down {
+			n.hub.sweep()
+		}
 	}
 	virtual.Wait()
 }

@@ -91,7 +91,7 @@ func (r *Receiver) Fail(f Failure) {
 }
 
 // Reject reports events in flight that a subscriber of a durable topic has failed on. The class is Unwilling for an
-// exception, which drops the events unless the policy repeats them, and Unreachable if there was no reply.
+// exception, which sets the events aside unless the policy repeats them, and Unreachable if there was no reply.
 func (r *Receiver) Reject(f Failure, events ...*Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -100,17 +100,13 @@ func (r *Receiver) Reject(f Failure, events ...*Event) {
 	}
 	f.Err = truncateError(withoutTraceback(f.Err))
 	a := r.failures.reject(f, events[0].core().Checksum(), len(events), r.situation())
-	if a.verb != dropEvents {
+	if a.verb != setAsideInSpareRoom {
 		r.act(a)
 		return
 	}
 	for _, ev := range events {
-		r.queue.moveToFront(ev)
-		r.queue.Lose(1, Refused)
+		r.refuse(Refusal{ev, f.Err})
 	}
-	r.reportLoss(lostByRefusal, len(events), fmt.Sprint(f.Err))
-	r.reached()
-	r.settle()
 }
 
 // Oversized reports an event in flight that does not fit in the receiver's message size limit. It is dropped, or set aside if

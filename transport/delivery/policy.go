@@ -124,7 +124,7 @@ func (r *Receiver) endDurable() bool {
 	h := r.hub
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if h.adoptions > 0 || r.failures.repeats.rejected > 0 || !r.queue.cursor.EndDurable(r.durableUntil) {
+	if h.adoptions > 0 || r.failures.repeats.rejected+len(r.refused) > 0 || !r.queue.cursor.EndDurable(r.durableUntil) {
 		return false
 	}
 	r.durable.Store(false)

@@ -22,10 +22,11 @@ type reaper struct {
 	confirmed   map[*Receiver]Failure // ready for their removal to be proposed
 	idle        map[*Receiver]Failure // waiting for a ping
 	exhausted   map[*Receiver]Failure // waiting for their event to be set aside
+	refusing    map[*Receiver]Failure // waiting for their refused events to be set aside
 	partitioned bool
 	vouched     bool // another voter has reached the address that was checked last
 
-	suspectAdded, confirmedAdded, idleAdded, exhaustedAdded wake.Signal // notified when the sets above grow
+	suspectAdded, confirmedAdded, idleAdded, exhaustedAdded, refusingAdded wake.Signal // notified when the sets above grow
 }
 
 func newReaper(h *Hub) *reaper {
@@ -34,6 +35,7 @@ func newReaper(h *Hub) *reaper {
 		suspectAdded: wake.NewSignal(), confirmedAdded: wake.NewSignal(),
 		idle: make(map[*Receiver]Failure), idleAdded: wake.NewSignal(),
 		exhausted: make(map[*Receiver]Failure), exhaustedAdded: wake.NewSignal(),
+		refusing: make(map[*Receiver]Failure), refusingAdded: wake.NewSignal(),
 	}
 }
 
@@ -66,6 +68,7 @@ func (p *reaper) run(ctx context.Context) {
 	wg.Go(func() { p.processBatches(ctx, p.suspectAdded, &p.suspects, p.confirm) })
 	wg.Go(func() { p.processBatches(ctx, p.idleAdded, &p.idle, p.ping) })
 	wg.Go(func() { p.processBatches(ctx, p.exhaustedAdded, &p.exhausted, setAsideAll) })
+	wg.Go(func() { p.processBatches(ctx, p.refusingAdded, &p.refusing, setAllRefusedAside) })
 	p.processBatches(ctx, p.confirmedAdded, &p.confirmed, p.propose)
 	wg.Wait()
 }

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -52,6 +53,10 @@ type Receiver struct {
 	episode  uint64
 	address  string
 
+	refused []Refusal // in flight until they are set aside; see refused.go
+	// replayedUntil is the arrival time of the latest event that was replayed, or 0.
+	replayedUntil atomic.Int64
+
 	resuming *savedOwner // set from adopt until start
 	final    *savedOwner // set by Hub.Save
 }
@@ -95,7 +100,8 @@ func (r *Receiver) openQueue(l Limits, events *backlog.Log) {
 
 // sending reports whether the sender may take events. r.mu must be held.
 func (r *Receiver) sending() bool {
-	return r.failures.room(1, r.queue.inFlight) > 0 && r.resuming == nil && !r.retiring && !r.hub.holds(r)
+	hasRoom := r.failures.room(1, r.queue.inFlight) > 0 && len(r.refused) < maxRefused
+	return hasRoom && r.resuming == nil && !r.retiring && !r.hub.holds(r)
 }
 
 // inEpisode is the value of Receiver.episode from the first overflow until the queue is empty. At other times that
@@ -181,6 +187,27 @@ func (r *Receiver) close(reason Reason) Counts {
 	}
 	r.sender.Close()
 	return counts
+}
+
+// abandon is like close for a durable receiver whose events stay in its cursor. They count as dropped here.
+func (r *Receiver) abandon() (*backlog.Cursor, Counts) {
+	r.mu.Lock()
+	r.stopTimer()
+	r.failures.end(closed)
+	r.countFailing()
+	q := r.queue
+	q.recall()
+	for ev := range q.followed {
+		q.markDropped(ev, Removed)
+	}
+	counts := q.Counts()
+	counts.Dropped[Removed] += counts.Queued
+	counts.Queued = 0
+	counts = r.acks.final(counts)
+	r.mu.Unlock()
+
+	r.sender.Close()
+	return q.cursor, counts
 }
 
 // unsent returns the number of waiting and in-flight events, and whether the receiver is currently sending. A queue group

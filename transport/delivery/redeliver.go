@@ -27,10 +27,12 @@ func (t *Topic) Redeliver(ctx context.Context, to Recipient, ev *Event) error {
 		return outcome.refusal
 	}
 	return confirmed(ctx, func(b *Burst) {
+		now := t.hub.budget.Now()
+		r.noteReplay(now)
 		if r.link { // its log has no other reader
-			offerToAll([]*Receiver{r}, ev, t.hub.budget.Now(), b, nil)
+			offerToAll([]*Receiver{r}, ev, now, b, nil)
 		} else {
-			r.offer(ev, t.hub.budget.Now(), b, nil)
+			r.offer(ev, now, b, nil)
 		}
 		t.hub.budget.Pace(ev, b)
 		b.note(outcome)

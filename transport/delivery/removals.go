@@ -63,10 +63,11 @@ func (m *removals) follow(v *fsm.View) {
 			}
 		}
 	})
+	past := removalsAfter(v, m.index)
 	m.graph, m.index, m.cluster = v.Graph, v.Index, v.ClusterID
 	for r, t := range m.missing {
 		if cause := new(r.identify()).goneFrom(v); cause != nil {
-			t.drop(r, cause)
+			t.remove(r, cause, past)
 			t.hub.log.Debug("receiver closed", "topic", t.name, "receiver", r.label())
 		}
 	}

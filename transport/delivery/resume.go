@@ -30,6 +30,10 @@ type savedOwner struct {
 	Durable bool          `json:",omitempty"`
 	Keep    time.Duration `json:",omitempty"`
 	Retry   time.Duration `json:",omitempty"`
+	// ReplayedUntil is from [Receiver].
+	ReplayedUntil int64 `json:",omitempty"`
+	// Orphan is set once the receiver is gone, and its backlog is set aside.
+	Orphan bool `json:",omitempty"`
 	// Held and Note are the results of [Resumable.Suspend]. While the node runs, Note is from a crashNoter.
 	Held []*Event `json:",omitempty"`
 	Note []byte   `json:",omitempty"`
@@ -45,7 +49,8 @@ func parseOwner(text []byte) (o savedOwner) {
 func (r *Receiver) identify() savedOwner {
 	label := []byte(r.name + "\x00" + r.label())
 	return savedOwner{Cluster: r.cluster, Topic: r.topic, Serial: r.serial, Label: label, Index: r.index, Link: r.link,
-		Target: r.targetCluster(), Durable: r.Durable(), Keep: time.Duration(r.keep.Load()), Retry: r.Retry()}
+		Target: r.targetCluster(), Durable: r.Durable(), Keep: time.Duration(r.keep.Load()), Retry: r.Retry(),
+		ReplayedUntil: r.replayedUntil.Load()}
 }
 
 func (r *Receiver) targetCluster() string {
@@ -66,6 +71,10 @@ func (r *Receiver) savedOwner() json.RawMessage {
 	} else if s, ok := r.sender.(crashNoter); ok {
 		o.Note = s.CrashNote()
 	}
+	return o.encode()
+}
+
+func (o savedOwner) encode() json.RawMessage {
 	text, _ := json.Marshal(o) // cannot fail
 	return text
 }
@@ -98,7 +107,7 @@ type savedBacklog struct {
 func (s *savedBacklog) events() int { return s.cursor.State().Events + len(s.Held) }
 
 // Resume queues the backlogs that the previous process left in the spool. Call it once the replicated state is current,
-// before the first event is published. Backlogs of receivers that were removed meanwhile are dropped. If the state is
+// before the first event is published. Backlogs of receivers that were removed meanwhile are dropped or set aside. If the state is
 // empty or too old to tell, they are kept until it has caught up.
 func (h *Hub) Resume() {
 	h.mu.Lock()
@@ -131,7 +140,8 @@ func (h *Hub) resumeSaved(v *fsm.View) {
 		return
 	}
 	var started []*Receiver
-	events := 0
+	events, past := 0, removalsAfter(v, 0)
+	var orphans []*orphan
 	h.budget.setSaved(slices.DeleteFunc(slices.Clone(saved), func(s *savedBacklog) bool {
 		n := s.events()
 		if r := h.find(v, &s.savedOwner); r != nil {
@@ -140,30 +150,39 @@ func (h *Hub) resumeSaved(v *fsm.View) {
 			return true
 		}
 		cause := s.goneFrom(v)
-		if cause != nil {
+		if cause == nil {
+			return false
+		}
+		if fate := s.fate(cause, past); fate != discarded {
+			orphans = append(orphans, &orphan{savedBacklog: *s, fate: fate})
+		} else {
 			s.cursor.Close()
 			h.discardUnqueued(&s.savedOwner, n, cause)
 		}
-		return cause != nil
+		return true
 	}))
+	h.addOrphans(orphans...)
 	if len(started) == 0 {
 		return
 	}
 	h.log.Info("delivering the events saved at the last stop", "events", events, "receivers", len(started))
 	h.adoptions++
-	go func() {
-		defer h.endAdoption()
-		err := h.budget.store.Commit()
-		for _, r := range started {
-			r.start(err)
-		}
-	}()
+	go h.startAdopters(started)
+}
+
+// startAdopters ends an adoption. It returns once the manifest lists the backlogs under their receivers.
+func (h *Hub) startAdopters(adopters []*Receiver) {
+	defer h.endAdoption()
+	err := h.budget.store.Commit()
+	for _, r := range adopters {
+		r.start(err)
+	}
 }
 
 // find opens the receiver that owns a backlog. It returns nil if the view lacks that receiver. h.mu must be held.
 func (h *Hub) find(v *fsm.View, owner *savedOwner) *Receiver {
 	t := h.handle(v.Graph.ByID(owner.Topic))
-	if t == nil || lineageOf(v) != owner.Cluster {
+	if t == nil || lineageOf(v) != owner.Cluster || owner.Orphan {
 		return nil
 	}
 	if t.receivers[owner.Serial] == nil && inTopic(v.Graph.ByID(t.id), owner.Serial) {
@@ -185,6 +204,7 @@ func (r *Receiver) adopt(s *savedBacklog) {
 	if s.Durable {
 		r.inheritDurable(s.Keep, s.Retry)
 	}
+	r.noteReplay(s.ReplayedUntil)
 	if len(s.Held) == 0 { // the new manifest has to keep the note, for the case of another crash
 		r.resumeSender(&s.savedOwner)
 	}

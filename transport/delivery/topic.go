@@ -66,6 +66,9 @@ func (t *Topic) StoreVia(ev *Event, b *Burst, sink Sink) {
 		return
 	}
 	t.publish(f, ev, b, sink)
+	if t.current() != f && !f.stillStores(ev.Cost) { // its last receiver was removed meanwhile
+		b.note(t.refuse(errNoReceiver))
+	}
 }
 
 func (t *Topic) publish(f *fanout, ev *Event, b *Burst, sink Sink) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/fsm"
 	"floe/topics"
 	"floe/transport/delivery/internal/backlog"
 )
@@ -36,6 +37,9 @@ type Share struct {
 	Serial   uint64
 	Label    []byte
 	From, To int
+	// Index, Link and Orphan are as in savedOwner. Replayed is set if some of the events were replayed.
+	Index                  uint64
+	Link, Orphan, Replayed bool
 }
 
 // Pause gives senders no further events, and begins no removal, until resume is called. Events in flight may still be
@@ -47,12 +51,13 @@ func (h *Hub) Pause() (resume func()) {
 			for _, r := range h.receivers() {
 				r.wakeIfQueued()
 			}
+			h.orphanWork.Notify()
 		}
 	})
 }
 
-// Backlog counts the events of all subscribers and links, including saved ones that are not resumed. Events in flight
-// count as waiting if they can be handed over.
+// Backlog counts the events of all subscribers and links, including saved ones that are not resumed, and orphans.
+// Events in flight count as waiting if they can be handed over.
 func (h *Hub) Backlog() (waiting, inFlight int) {
 	for _, r := range h.receivers() {
 		r.mu.Lock()
@@ -63,7 +68,7 @@ func (h *Hub) Backlog() (waiting, inFlight int) {
 		}
 		r.mu.Unlock()
 	}
-	for _, s := range h.budget.savedBacklogs() {
+	for _, s := range h.unclaimed() {
 		waiting, inFlight = waiting+s.cursor.State().Events, inFlight+len(s.Held)
 	}
 	return waiting, inFlight
@@ -75,7 +80,7 @@ func (h *Hub) DurableBacklog() (events, bytes int) {
 	add := func(o savedOwner, s backlog.State, inFlight int) {
 		events, largest[o.group()] = events+s.Events+inFlight, max(largest[o.group()], s.Bytes)
 	}
-	for _, s := range h.budget.savedBacklogs() {
+	for _, s := range h.unclaimed() {
 		if s.Durable {
 			add(s.savedOwner, s.cursor.State(), 0)
 		}
@@ -154,7 +159,7 @@ type peeked struct {
 // sources returns the durable backlogs, or the others if there are none.
 func (h *Hub) sources() map[*backlog.Cursor]source {
 	all := map[*backlog.Cursor]source{}
-	for _, s := range h.budget.savedBacklogs() {
+	for _, s := range h.unclaimed() {
 		all[s.cursor] = source{savedOwner: s.savedOwner}
 	}
 	for _, r := range h.receivers() {
@@ -182,6 +187,7 @@ func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parc
 	h.peeked.Store(nil)
 	h.released.Store(nil)
 	h.closeEmptySaved()
+	h.settleOrphans(ctx, func() bool { return true })
 	p := &peeked{h.budget.store.NewExport(maxBytes), h.sources()}
 	groups := map[sourceGroup][]*backlog.Cursor{}
 	for c, s := range p.sources {
@@ -201,7 +207,10 @@ func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parc
 				s := p.sources[share.Cursor]
 				parcel.Durable, parcel.Keep = s.Durable, max(parcel.Keep, s.Keep)
 				parcel.Retry = max(parcel.Retry, s.Retry)
-				parcel.Shares = append(parcel.Shares, Share{s.Serial, s.Label, share.From, share.To})
+				parcel.Shares = append(parcel.Shares, Share{
+					Serial: s.Serial, Label: s.Label, From: share.From, To: share.To, Index: s.Index, Link: s.Link,
+					Orphan: s.Orphan, Replayed: s.ReplayedUntil >= run.Entries[share.From].At,
+				})
 			}
 			h.addNotes(parcel.Events, p.sources[cursors[0]].Target)
 			p.sources[cursors[0]].noteDoubts(parcel.Events)
@@ -245,6 +254,7 @@ func (h *Hub) Release(ctx context.Context) error {
 	}
 	if err == nil {
 		h.released.Store(p)
+		h.recountOrphans(removed)
 	}
 	return err
 }
@@ -274,7 +284,7 @@ func (h *Hub) closeEmptySaved() {
 
 // Adopt adds the parcels of another node to the backlogs of their receivers, and returns once they would survive a
 // crash. If the spool is off or fails, they wait in memory. The view must be current: gone counts the events that were
-// discarded because it lacks their receivers. After an error, nothing was added.
+// discarded because it lacks their receivers, and not those that were set aside. After an error, nothing was added.
 //
 // Durable parcels fail instead of waiting in memory, and may be delivered even after an error.
 func (h *Hub) Adopt(ctx context.Context, parcels []Parcel) (gone int, err error) {
@@ -289,32 +299,62 @@ func (h *Hub) Adopt(ctx context.Context, parcels []Parcel) (gone int, err error)
 	}
 	v, now := h.view(), h.budget.Now()
 	runs := make([]backlog.Run, len(parcels))
+	past, orphans := removalsAfter(v, 0), map[orphanKey]*orphan{}
 	for i, p := range parcels {
 		runs[i].Entries, runs[i].Source = p.entries(now, h.budget.store.Correction()), p.Giver
 		for _, share := range p.Shares {
-			owner := savedOwner{Cluster: p.Cluster, Topic: p.Topic, Serial: share.Serial, Label: share.Label, Durable: p.Durable}
-			r := h.find(v, &owner)
-			if r == nil {
+			cursor := h.cursorFor(v, p, share, past, orphans)
+			if cursor == nil {
 				gone += share.To - share.From
-				h.discardUnqueued(&owner, share.To-share.From, cmp.Or(owner.goneFrom(v), ErrReceiverGone))
 				continue
 			}
-			if p.Durable {
-				r.inheritDurable(p.Keep, p.Retry)
-			}
 			runs[i].Shares = append(runs[i].Shares, backlog.Share{
-				Cursor: r.queue.cursor, From: share.From, To: share.To, Older: p.Older[share.Serial],
+				Cursor: cursor, From: share.From, To: share.To, Older: p.Older[share.Serial],
 			})
 		}
 	}
 	h.adoptions++
 	defer h.endAdoption()
+	defer func() { // only now, because an orphan without events is closed
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.addOrphans(slices.Collect(maps.Values(orphans))...)
+	}()
 	h.mu.Unlock()
 	if slices.ContainsFunc(parcels, func(p Parcel) bool { return p.Durable }) {
 		return gone, h.budget.store.ImportDurable(runs)
 	}
 	h.budget.store.Import(runs)
 	return gone, nil
+}
+
+// cursorFor returns the backlog that takes a share: that of its receiver, or an orphan that it adds to orphans. If there is
+// neither, it reports the events as discarded and returns nil. h.mu must be held.
+func (h *Hub) cursorFor(v *fsm.View, p Parcel, share Share, past func() pastRemovals, orphans map[orphanKey]*orphan) *backlog.Cursor {
+	owner := savedOwner{Cluster: p.Cluster, Topic: p.Topic, Serial: share.Serial, Label: share.Label, Index: share.Index,
+		Link: share.Link, Durable: p.Durable, Keep: p.Keep, Retry: p.Retry, Orphan: share.Orphan}
+	if r := h.find(v, &owner); r != nil {
+		if p.Durable {
+			r.inheritDurable(p.Keep, p.Retry)
+		}
+		if share.Replayed {
+			r.noteReplay(h.budget.Now())
+		}
+		return r.queue.cursor
+	}
+
+	cause := cmp.Or(owner.goneFrom(v), ErrReceiverGone)
+	fate := owner.fate(cause, past)
+	if fate == discarded {
+		h.discardUnqueued(&owner, share.To-share.From, cause)
+		return nil
+	}
+	owner.Link = owner.Link || past().links[owner.Serial] != nil // v0.14.0 does not say so
+	key := orphanKey{string(owner.Label), owner.Link, owner.Serial}
+	if orphans[key] == nil {
+		orphans[key] = &orphan{savedBacklog: savedBacklog{owner, h.budget.store.NewSaved(owner.encode())}, fate: fate}
+	}
+	return orphans[key].cursor
 }
 
 func (p Parcel) malformed() bool {

@@ -20,19 +20,22 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"floe/cluster/atomicfile"
 )
 
-// Dir is the directory of those files. It is safe for concurrent use. Path and Files do not touch the disk.
+// Dir is the directory of those files. It is safe for concurrent use. Path, Files and Bytes do not touch the disk.
 type Dir struct {
 	path string // empty if there is no spool
 
 	taking   chan struct{} // a lock that Take and Move hold; it comes before changing
 	changing sync.Mutex    // held while a file is checked, appended to or deleted
 
-	mu    sync.Mutex
-	files map[string]File
+	mu       sync.Mutex
+	files    map[string]File
+	bytes    int64 // of all files
+	measured time.Time
 }
 
 // File describes a file as it was last seen.
@@ -108,10 +111,34 @@ func (d *Dir) Measure() (bytes int64) {
 	d.changing.Lock()
 	defer d.changing.Unlock()
 	for _, known := range d.Files() {
-		f, _ := d.refresh(known.Path) // after an error, its last size counts
-		bytes += f.size
+		_, _ = d.refresh(known.Path) // after an error, its last size counts
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.measured = time.Now()
+	return d.bytes
+}
+
+// measureEvery is how long [Dir.MeasureIfDue] may overlook the operator's changes.
+const measureEvery = 500 * time.Millisecond
+
+// MeasureIfDue is [Dir.Measure] for frequent calls.
+func (d *Dir) MeasureIfDue() (bytes int64) {
+	d.mu.Lock()
+	bytes, due := d.bytes, time.Since(d.measured) >= measureEvery
+	d.mu.Unlock()
+	if due {
+		return d.Measure()
 	}
 	return bytes
+}
+
+// Bytes returns the size of all files as they were last seen.
+func (d *Dir) Bytes() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.bytes
 }
 
 func (d *Dir) refresh(path string) (File, error) {
@@ -159,6 +186,7 @@ func (d *Dir) recordWritten(f File) {
 func (d *Dir) record(f File) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.bytes += f.size - d.files[f.Path].size
 	if f.size == 0 {
 		delete(d.files, f.Path)
 	} else {

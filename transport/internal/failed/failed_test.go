@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"floe/scripts/floetest/virtual"
 )
 
 func TestAppendAfterARestartKeepsEveryIntactLine(t *testing.T) {
@@ -113,4 +116,27 @@ func TestFileIsForTheReceiverOfItsFirstLine(t *testing.T) {
 			t.Errorf("got %+v", got)
 		}
 	}
+}
+
+func TestFrequentMeasurementsCountAppendsAtOnceAndDeletionsSoon(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		d := In(t.TempDir())
+		d.MeasureIfDue()
+		for _, receiver := range []string{"x", "x", "y"} {
+			if err := d.Append(d.Path("a", receiver), []byte("{}\n")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := os.Remove(d.Path("a", "x")); err != nil {
+			t.Fatal(err)
+		}
+
+		if got := d.MeasureIfDue(); got != 9 {
+			t.Errorf("at once: %d bytes, want 9", got)
+		}
+		time.Sleep(measureEvery)
+		if got := d.MeasureIfDue(); got != 3 || d.Bytes() != 3 {
+			t.Errorf("later: %d and %d bytes, want 3", got, d.Bytes())
+		}
+	})
 }

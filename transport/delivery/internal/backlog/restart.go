@@ -89,6 +89,8 @@ func (s *Store) loadParts(stored []spool.Part, logs map[uint64]*spool.Log) (part
 
 // Adopt puts a saved backlog before the cursor's events, and closes the saved cursor. The next commit replaces the one
 // with the other in the manifest. A durable backlog makes the cursor durable, even if the spool is off.
+//
+// saved may also be a durable cursor whose reader has ended, and has returned its loans. It gives up its synced events.
 func (c *Cursor) Adopt(saved *Cursor) {
 	s := c.log.store
 	s.adopting.Lock()
@@ -97,7 +99,7 @@ func (c *Cursor) Adopt(saved *Cursor) {
 	from := saved.lock()
 	durable := saved.durable
 	head := saved.head
-	parts := saved.parts
+	parts := saved.closedParts()
 	saved.head = nil
 	saved.headSize = spool.Pos{}
 	saved.setParts(nil)

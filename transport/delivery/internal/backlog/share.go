@@ -14,10 +14,10 @@ import (
 // a reserve, in which a log may grow only while it holds less than half of what is still free. Each further log that fills
 // up leaves two thirds of the rest, and one whose readers keep up holds next to nothing.
 
-var (
-	errOverShare = fmt.Errorf("%w for this topic, whose backlog has used its share", ErrFull)
-	errNoBeside  = errors.New("the spool has no room for more failed events")
-)
+var errOverShare = fmt.Errorf("%w for this topic, whose backlog has used its share", ErrFull)
+
+// ErrNoBeside means that [Store.WriteBeside] has found no room.
+var ErrNoBeside = errors.New("the spool has no room for more failed events")
 
 // shares is a recent measurement of the durable backlogs. Its lock comes before that of a log.
 type shares struct {
@@ -34,7 +34,8 @@ type Holding struct {
 	Reader Reader
 	State
 	held, added int64
-	gaps        int64 // the part of held; see Cursor.gapBytes
+	gaps        int64   // the part of held; see Cursor.gapBytes
+	saved       *Cursor // set for a saved backlog, which may share its events with others
 }
 
 func (s *Store) reserveBegins() int64 { return s.capacity.Load() / 5 * 4 }
@@ -79,13 +80,22 @@ func (s *Store) measureShares() {
 	m := &s.shares
 	m.at, m.logs = time.Now(), map[*Log]*Holding{}
 	m.total, m.gaps, m.added = 0, 0, 0
+	var saved []*Cursor
 	for _, l := range s.allLogs() {
-		if h := l.holding(); h != nil {
-			m.logs[l] = h
+		h := l.holding()
+		if h == nil {
+			continue
+		}
+		m.logs[l] = h
+		m.gaps += h.gaps
+		if h.saved == nil {
 			m.total += h.held
-			m.gaps += h.gaps
+		} else {
+			m.total += h.gaps
+			saved = append(saved, h.saved)
 		}
 	}
+	m.total += Footprint(saved)
 }
 
 // holding returns nil if the log has no durable cursor.
@@ -99,6 +109,9 @@ func (l *Log) holding() *Holding {
 	for _, c := range l.cursors {
 		if !c.durable {
 			continue
+		}
+		if _, absent := c.reader.(absentReader); absent {
+			h.saved = c
 		}
 		size, own := c.size(), int64(0)
 		for _, o := range c.loans {
@@ -162,12 +175,9 @@ func (s *Store) WriteBeside(bytes int64, write func() error) error {
 	if _, err := s.measure(); err != nil {
 		return err
 	}
-	s.shares.mu.Lock()
-	s.measureShares()
-	durable := s.shares.total - s.shares.gaps // setting events aside is what frees the gaps
-	s.shares.mu.Unlock()
-	if capacity := s.capacity.Load(); s.beside.Load()+2*bytes > capacity || durable+bytes > capacity/10*9 {
-		return errNoBeside
+	capacity := s.capacity.Load()
+	if s.beside.Load()+2*bytes > capacity || s.durablesExceed(capacity/10*9-bytes) {
+		return ErrNoBeside
 	}
 	if err := s.writes.do(write, nil); err != nil {
 		s.config.Failed(err)
@@ -175,4 +185,16 @@ func (s *Store) WriteBeside(bytes int64, write func() error) error {
 	}
 	_, _ = s.measure() // measure reports its errors
 	return nil
+}
+
+// durablesExceed reports whether the durable backlogs take more than limit. Their gaps do not count, because setting events
+// aside is what frees those.
+func (s *Store) durablesExceed(limit int64) bool {
+	if s.spool.Used()+s.unsecuredBytes.Load() <= limit {
+		return false // without a visit to each log
+	}
+	s.shares.mu.Lock()
+	defer s.shares.mu.Unlock()
+	s.measureShares()
+	return s.shares.total-s.shares.gaps > limit
 }

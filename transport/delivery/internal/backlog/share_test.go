@@ -63,7 +63,7 @@ func TestFilesBesideTheLogsCountAndAreLimited(t *testing.T) {
 	var beside atomic.Int64
 	withDurable(t, Config{SpoolBytes: 1_000_000, Beside: beside.Load}, func(t *testing.T, g *rig, _ *testReader) {
 		write := func(bytes int64) error { return g.WriteBeside(bytes, func() error { beside.Add(bytes); return nil }) }
-		if first, second := write(400_000), write(110_000); first != nil || !errors.Is(second, errNoBeside) {
+		if first, second := write(400_000), write(110_000); first != nil || !errors.Is(second, ErrNoBeside) {
 			t.Errorf("got %v and %v", first, second)
 		}
 		if used, limit := g.Spool(); used != 400_000 || limit != 1_000_000 {
@@ -74,7 +74,7 @@ func TestFilesBesideTheLogsCountAndAreLimited(t *testing.T) {
 		if used, _ := g.Spool(); used != 100_000 {
 			t.Errorf("%d bytes after a deletion", used)
 		}
-		if got, err := g.fill(g.log), write(110_000); got != 71 || !errors.Is(err, errNoBeside) {
+		if got, err := g.fill(g.log), write(110_000); got != 71 || !errors.Is(err, ErrNoBeside) {
 			t.Errorf("%d events, and then %v", got, err)
 		}
 	})

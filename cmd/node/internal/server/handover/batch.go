@@ -37,6 +37,11 @@ type wireShare struct {
 	Label  []byte `codec:"l"`
 	From   int    `codec:"f"`
 	To     int    `codec:"t"`
+	// v0.14.0 and older send none of these, and ignore them.
+	Index    uint64 `codec:"i,omitempty"`
+	Link     bool   `codec:"k,omitempty"`
+	Orphan   bool   `codec:"o,omitempty"`
+	Replayed bool   `codec:"r,omitempty"`
 }
 
 var msgpack codec.MsgpackHandle
