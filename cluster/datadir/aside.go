@@ -22,8 +22,8 @@ const (
 	BeforeJoin
 	Superseded
 	SpoolBeforeRestore // of a spool outside the data directory
-	SpoolBeforeJoin
-	SpoolUnusable // the spool also makes these itself, through its own file system
+	SpoolBeforeJoin    // made by v0.14.0 and older
+	SpoolUnusable      // the spool also makes these itself, through its own file system
 )
 
 const (

@@ -80,13 +80,13 @@ var table = []Entry{
 	},
 	{
 		Code:    EventsFailed,
-		Meaning: "A policy's `--retry`, or a queue group's worker, has set events aside.",
-		Risk:    "The subscriber or queue group lacks these events until they are replayed.",
-		Remedy:  "Run `floe failed list`. Fix the subscriber or worker, and then use `floe failed replay` or `floe failed discard`.",
+		Meaning: "Events are set aside, because a receiver failed on them or was removed with a backlog.",
+		Risk:    "The receiver lacks these events until they are replayed.",
+		Remedy:  "Run `floe failed list`. Fix the receiver or bring it back, and then use `floe failed replay` or `floe failed discard`.",
 	},
 	{
 		Code:    EventsLost,
-		Meaning: "Events were lost in the last ten minutes, as when a durable subscriber outstayed `--keep`, or floe removed a link or closed a frozen subscriber's connection. If the stream between two nodes broke, subscribers may have missed events.",
+		Meaning: "Events were lost in the last ten minutes, as when failed events had no room, or floe removed a dead UUID subscriber or an ordinary link, or closed a frozen subscriber's connection. If the stream between two nodes broke, subscribers may have missed events.",
 		Risk:    "The events are gone. A removed subscriber or link also misses all later events.",
 		Remedy:  "Run `floe status`, or read the log once the report has ended. Subscribe again or repeat `floe link`, and publish the events again.",
 	},

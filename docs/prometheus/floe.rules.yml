@@ -221,7 +221,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ if $labels.topic }}{{ $labels.subscriber }} of topic {{ $labels.topic }}{{ else }}a subscriber{{ end }} can't be reached from {{ $labels.instance }}"
-          description: "Its backlog grows, and is discarded if the subscription is removed. `floe subscribers{{ with $labels.topic }} {{ . }}{{ end }}` there has the error. Restart the subscriber, or unsubscribe it."
+          description: "Its backlog grows. If the subscription is removed, that is discarded, or set aside if it is durable. `floe subscribers{{ with $labels.topic }} {{ . }}{{ end }}` there has the error. Restart the subscriber, or unsubscribe it."
       - alert: FloeSubscriberSlow
         expr: floe_subscriber_oldest_seconds > 30
         for: 1m

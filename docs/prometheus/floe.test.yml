@@ -271,7 +271,7 @@ tests:
           - exp_labels: {severity: warning, job: floe, instance: a, state: retrying}
             exp_annotations:
               summary: "a subscriber can't be reached from a"
-              description: "Its backlog grows, and is discarded if the subscription is removed. `floe subscribers` there has the error. Restart the subscriber, or unsubscribe it."
+              description: "Its backlog grows. If the subscription is removed, that is discarded, or set aside if it is durable. `floe subscribers` there has the error. Restart the subscriber, or unsubscribe it."
 
   - name: a group without workers is told apart from one whose workers lag
     interval: 15s

@@ -56,7 +56,7 @@ func (n applyNode) Harm(ctx context.Context, before, after *fsm.View) api.Plan {
 	if !n.caller().MayContact {
 		plans.noContact = true
 	}
-	return plans.harm(ctx, before, after, "")
+	return plans.harm(ctx, before, after, nil)
 }
 
 func (n applyNode) GrantChecker(ctx context.Context, v *fsm.View) func(access.Grant) []string {

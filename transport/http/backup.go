@@ -169,7 +169,7 @@ func (s *backupService) planRestore(ctx context.Context, r *http.Request) (api.P
 	if err != nil {
 		return api.Plan{}, err
 	}
-	out := s.planner.harm(ctx, before, after, "")
+	out := s.planner.harm(ctx, before, after, nil)
 	out.Changes = s.planner.transition(ctx, before, after).Changes()
 	if alreadyServes := req.header.ClusterID == before.ClusterID && !before.Distribution.Standby; searches && !alreadyServes {
 		out.Takeover = &api.Takeover{Apps: after.AppNames(), Standby: after.Distribution.Standby, Original: original}

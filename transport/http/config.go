@@ -178,6 +178,8 @@ type Config struct {
 	Absence func(ctx context.Context, topic string, subscriber delivery.Recipient) error
 	// Failed is the result of [delivery.Hub.FailedDir].
 	Failed *failed.Dir
+	// Orphans holds the backlogs of removed receivers.
+	Orphans Orphans
 	// Backlogs counts the events that a removal discards or moves.
 	Backlogs Backlogs
 	// NoJoinList is true if the node was started without --join. The response to a join then advises to add it.

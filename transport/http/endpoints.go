@@ -317,7 +317,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			params:  []param{topic, aString.named("receiver", "only this subscriber or link, as listed")}},
 		{pattern: "GET /v1/failed/events", id: "readFailed", role: fsm.RoleOperate, grant: byHandler,
 			handler: call(s.failed.read),
-			summary: "Return up to 1 MiB of a listed file, which is a recording.",
+			summary: "Return about 1 MiB of a listed file, which is a recording. Repeat it until `last` is true, or `to` is reached.",
 			params:  slices.Concat(failedFile, []param{anIndex.named("from", "its `from`, plus the bytes read so far").require()})},
 		{pattern: "POST /v1/failed/replay", id: "replayFailed", role: fsm.RoleOperate, grant: byHandler, audited: true,
 			handler: call(s.failed.replay), params: failedFile,

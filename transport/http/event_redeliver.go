@@ -10,6 +10,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/setaside"
 	"floe/transport/ice/proto"
 )
 
@@ -31,16 +32,10 @@ func (s *eventService) deliverToOne(ctx context.Context, event api.Publish) erro
 		return err
 	}
 	err = s.redeliver(ctx, to, event)
-	switch {
-	case !errors.Is(err, delivery.ErrReceiverGone):
-		return err
-	case to.Link:
-		return errorf(api.NoSuchLink, "the event is only for the link to %q, which topic %q does not have", *event.Link, event.Topic)
+	if errors.Is(err, delivery.ErrReceiverGone) {
+		return setaside.NoReceiver(event, to)
 	}
-	if _, ok := topics.GroupName(*event.Subscriber); ok {
-		return errorf(api.NoSubscriber, "the event is only for the queue group %q, which topic %q does not have", to.Identity.Name, event.Topic)
-	}
-	return errorf(api.NoSubscriber, "the event is only for the subscriber %q, which topic %q does not have", *event.Subscriber, event.Topic)
+	return err
 }
 
 func recipientOf(event api.Publish) (delivery.Recipient, error) {

@@ -33,12 +33,12 @@ func newFailedService(c Config, r *replica, events *eventService) *failedService
 			return err
 		}
 		if cause := c.Absence(ctx, event.Topic, to); cause != nil {
-			return errorf(api.NoSubscriber, "the subscriber is absent (%v), so its events stay in their file", cause)
+			return errorf(api.NoSubscriber, "the subscriber is absent (%v), so its events stay set aside", cause)
 		}
 		return nil
 	}
 	cluster := &setaside.Cluster{Peers: c.Peers, WireError: wireError, Local: setaside.Node{
-		ID: c.Nodes.ID(), Dir: c.Failed, View: func() *fsm.View { return r.View() }, Redeliver: redeliver,
+		ID: c.Nodes.ID(), Dir: c.Failed, Orphans: c.Orphans, View: func() *fsm.View { return r.View() }, Redeliver: redeliver,
 		CheckPresent: checkPresent}}
 	cluster.Serve()
 	return &failedService{replica: r, cluster: cluster}
@@ -112,3 +112,6 @@ func (s *failedService) discard(ctx context.Context, r *http.Request) (api.Faile
 	}
 	return s.cluster.Discard(ctx, selected)
 }
+
+// Orphans holds the durable backlogs that were set aside. *delivery.Hub implements it.
+type Orphans interface{ setaside.Orphans }

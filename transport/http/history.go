@@ -173,7 +173,7 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Re
 	if err != nil {
 		return api.Reverted{}, err
 	}
-	harm := s.planner.harm(ctx, all, tried.After(), "")
+	harm := s.planner.harm(ctx, all, tried.After(), nil)
 	out.Losses, out.Warnings = harm.Losses, harm.Warnings
 	if req.Check {
 		return out, nil

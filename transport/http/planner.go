@@ -52,7 +52,9 @@ func (p *planner) try(ctx context.Context, v *fsm.View, op fsm.Op) (plan.Transit
 		return plan.Transition{}, err
 	}
 	after, _, err := v.Simulate(op)
-	return p.transition(ctx, v, after), err
+	t := p.transition(ctx, v, after)
+	t.ByName = op.Kind().RemovesByName()
+	return t, err
 }
 
 // timeShare returns a context that ends after one nth of the request's remaining time.
@@ -62,14 +64,16 @@ func timeShare(ctx context.Context, n time.Duration) (context.Context, context.C
 }
 
 // harm returns the plan of a change without its Changes. It leaves half of the request's time for the change.
-// pattern becomes [plan.Transition.Pattern].
-func (p *planner) harm(ctx context.Context, before, after *fsm.View, pattern string) api.Plan {
+// named is the op of a user who has asked for exactly that, or nil.
+func (p *planner) harm(ctx context.Context, before, after *fsm.View, named fsm.Op) api.Plan {
 	ctx, cancel := timeShare(ctx, 2)
 	defer cancel()
 	counting, stop := timeShare(ctx, 2)
 	defer stop()
 	t := p.transition(ctx, before, after)
-	t.Pattern = pattern
+	set, _ := named.(fsm.SetPolicy)
+	t.Pattern = set.Policy.Pattern
+	t.ByName = named != nil && named.Kind().RemovesByName()
 	out := t.Harm(counting)
 	destroyed := t.Destroyed()
 	if warning := p.incoming.destroyWarning(ctx, before, destroyed); warning != "" {
@@ -94,8 +98,7 @@ func (p *planner) preview(ctx context.Context, op fsm.Op) (api.Plan, error) {
 	if o, ok := op.(fsm.Unsubscribe); ok && v.Graph.FindSubscription(o.Topic, o.Identity) == nil {
 		return api.Plan{}, noSubscriber(o)
 	}
-	set, _ := op.(fsm.SetPolicy)
-	out := p.harm(ctx, v, t.After, set.Policy.Pattern)
+	out := p.harm(ctx, v, t.After, op)
 	out.Changes = t.Changes()
 	return out, nil
 }

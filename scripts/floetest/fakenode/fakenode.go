@@ -51,6 +51,7 @@ func NewServer(c http.Config) *http.Server {
 	c.Figures = cmp.Or[http.Figures](c.Figures, hub)
 	c.EventTraces = cmp.Or[http.EventTraces](c.EventTraces, hub)
 	c.Failed = cmp.Or(c.Failed, hub.FailedDir())
+	c.Orphans = cmp.Or[http.Orphans](c.Orphans, hub)
 	c.Log = cmp.Or(c.Log, hclog.NewNullLogger())
 	c.Audit = cmp.Or(c.Audit, c.Log)
 

@@ -1,6 +1,6 @@
 package api
 
-// FailedList lists the files of events that were set aside, because their receivers could not take them.
+// FailedList lists the files of events that were set aside, because their receivers could not take them or were removed.
 type FailedList struct {
 	// Files is sorted by node and path.
 	Files []FailedFile `json:"files"`
@@ -8,9 +8,18 @@ type FailedList struct {
 	Missing []MissingNode `json:"missing"`
 }
 
+// The values of FailedFile.Cause.
+const (
+	CauseRefused  = "refused"
+	CauseTooLarge = "too_large"
+	// CauseRemoved marks the backlog of a receiver that was removed. It waits in the spool, and is read like a file.
+	CauseRemoved = "removed"
+)
+
 // FailedFile describes the failed events of one receiver on one node.
 type FailedFile struct {
 	Node string `json:"node"`
+	// Path is empty for the backlog of a removed receiver.
 	Path string `json:"path"`
 	// Topic is the topic of the first event. It is absent if that cannot be read.
 	Topic *string `json:"topic,omitempty"`
@@ -19,12 +28,13 @@ type FailedFile struct {
 	Link     bool   `json:"link,omitempty"`
 	// Group is set if the receiver is a durable queue group that still exists.
 	Group string `json:"group,omitempty"`
-	// Cause is "refused" or "too_large".
+	// Cause is "refused", "too_large" or "removed".
 	Cause  string `json:"cause"`
 	Events int    `json:"events"`
 	// ID identifies the file until it is emptied or edited, or its node restarts.
 	ID string `json:"id"`
 	// From and To are the byte positions of the listed events. Events that fail later come after To.
+	// The length of a removed receiver's backlog is unknown, so its To is only an upper limit.
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
 }
@@ -32,6 +42,8 @@ type FailedFile struct {
 // FailedData is a part of a file of failed events. It may end within a line.
 type FailedData struct {
 	Data []byte `json:"data"`
+	// Last is set if no listed event follows.
+	Last bool `json:"last,omitempty"`
 }
 
 // FailedRemoved is the response to replaying or discarding failed events.

@@ -78,19 +78,26 @@ func (h Handover) Warnings() (warnings []string) {
 	return append(warnings, fmt.Sprintf("node %s still has %s to hand over; keep it running", h.Node, events))
 }
 
-// Discarded reports the queued events that a change discarded. They are counted on all nodes just before the change,
+// Discarded reports the queued events that a change discarded or set aside. They are counted on all nodes just before the change,
 // once for each subscriber and link.
 type Discarded struct {
 	Topic  string `json:"topic"`
 	Events int    `json:"events"`
 	// Durable is true if the topic is durable, so that the events were acknowledged as stored.
 	Durable bool `json:"durable,omitempty"`
+	// SetAside is true if the events are kept as failed events, because the change does not remove their receiver by name.
+	SetAside bool `json:"set_aside,omitempty"`
 	// Uncounted lists the nodes that may have had more.
 	Uncounted []string `json:"uncounted_nodes,omitempty"`
 }
 
 // String returns a human-readable description.
-func (d Discarded) String() string { return "discarded " + d.Backlog() }
+func (d Discarded) String() string {
+	if d.SetAside {
+		return "set aside " + d.Backlog() + "; see floe failed list"
+	}
+	return "discarded " + d.Backlog()
+}
 
 // Backlog describes the events without saying what happens to them.
 func (d Discarded) Backlog() string {

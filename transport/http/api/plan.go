@@ -33,7 +33,7 @@ type Gain struct {
 	Text string `json:"text"`
 }
 
-// NeedsConsent reports whether the change widens access, or may discard acknowledged durable events.
+// NeedsConsent reports whether the change widens access, or may discard or set aside acknowledged durable events.
 func (p Plan) NeedsConsent() bool {
 	durable := func(l Loss) bool { return l.Discarded != nil && l.Discarded.Durable }
 	return len(p.Gains)+len(p.AtRisk) > 0 || slices.ContainsFunc(p.Losses, durable)

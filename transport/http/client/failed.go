@@ -21,7 +21,8 @@ func (c *Client) Failed(ctx context.Context, topic, receiver *string) (api.Faile
 	return get[api.FailedList](ctx, c, "/v1/failed", query)
 }
 
-// ReadFailed returns a part of a listed file, which starts at f.From.
+// ReadFailed returns a part of a listed file, which starts at f.From. Add its length to f.From, and call it again until the
+// result has Last, or f.From is f.To.
 func (c *Client) ReadFailed(ctx context.Context, f api.FailedFile) (api.FailedData, error) {
 	query := failedQuery(f)
 	query.Set("from", strconv.FormatInt(f.From, 10))

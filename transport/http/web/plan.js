@@ -6,7 +6,7 @@ import { plain, plural } from './dom.js';
 
 /**
  * Plan has the fields that api.Plan and api.Reverted share.
- * @typedef {{events: number, durable?: boolean, uncounted_nodes?: string[]}} Discarded
+ * @typedef {{events: number, durable?: boolean, set_aside?: boolean, uncounted_nodes?: string[]}} Discarded
  * @typedef {{topic: string, subscribers?: string[], links?: string[], connected?: number, discarded?: Discarded}} Loss
  * @typedef {{losses?: Loss[], warnings?: string[]}} Plan
  * @typedef {{op: string, from: string, to: string, group?: string, prefetch?: number, was?: number}} Change
@@ -25,7 +25,7 @@ export function consequences(plan) {
     if (loss.connected) lines.push(`− ${plural(loss.connected, 'NATS or HTTP subscriber')} of ${topic}`);
     if (!d) continue;
     const events = plural(d.events, d.durable ? 'durable event' : 'queued event');
-    lines.push(`− backlog: ${d.uncounted_nodes ? 'at least ' : ''}${events} of ${topic}`);
+    lines.push(`− backlog${d.set_aside ? ', set aside' : ''}: ${d.uncounted_nodes ? 'at least ' : ''}${events} of ${topic}`);
   }
   return lines.concat((plan.warnings ?? []).map((text) => `Warning: ${plain(text)}`));
 }

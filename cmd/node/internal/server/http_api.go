@@ -105,7 +105,7 @@ func (f nodesAPI) Join(ctx context.Context, addresses []string, token, from stri
 	}
 	var failed error
 	for _, a := range addresses {
-		err := f.joinKeepingSpool(func() error { return f.cluster.Join(ctx, a, from) })
+		err := f.cluster.Join(ctx, a, from)
 		switch {
 		case err == nil:
 			return nil

@@ -81,10 +81,9 @@ type Node struct {
 	starting    *http.Starting // serves the HTTP listeners, even before the data is loaded
 	httpResults []chan error   // the result of serving each HTTP listener
 
-	spool           string // the directory of the current spool
-	setAside        atomic.Pointer[map[string]datadir.Aside]
-	formerSpools    formerSpools
-	spoolBeforeJoin atomic.Pointer[spoolBeforeJoin]
+	spool        string // the directory of the current spool
+	setAside     atomic.Pointer[map[string]datadir.Aside]
+	formerSpools formerSpools
 
 	// listening maps each listener's name to its addresses, for display.
 	listening map[string]string
@@ -266,6 +265,7 @@ func (n *Node) makeHTTP() error {
 		Flags:    n.options.Flags,
 		Figures:  n.hub,
 		Failed:   n.hub.FailedDir(),
+		Orphans:  n.hub,
 		Backlogs: backlogsAPI{n},
 		Natives:  n.native,
 		Traffic:  trafficAPI{n},

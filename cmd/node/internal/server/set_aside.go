@@ -39,7 +39,7 @@ func (n *Node) setAsideWarnings() (warnings []string) {
 	found := *n.setAside.Load()
 	for _, dir := range slices.Sorted(maps.Keys(found)) {
 		namedByHub := found[dir] == datadir.SpoolUnusable && filepath.Dir(dir) == n.spool
-		if namedByHub || dir == n.spoolWithLostEvents() {
+		if namedByHub {
 			continue
 		}
 		if _, err := os.Stat(dir); err != nil {

@@ -43,7 +43,7 @@ func TestStatusListsEachDirectoryThatWasSetAsideOnceUntilItIsGone(t *testing.T) 
 	}
 }
 
-func TestSpoolFromBeforeAJoinIsAProblemOnlyIfEventsWereDiscarded(t *testing.T) {
+func TestDirectoryThatIsSetAsideWhileTheNodeRunsIsListed(t *testing.T) {
 	n := openIn(t, t.TempDir(), "")
 	defer n.Close()
 	var watching sync.WaitGroup
@@ -51,11 +51,7 @@ func TestSpoolFromBeforeAJoinIsAProblemOnlyIfEventsWereDiscarded(t *testing.T) {
 	watching.Go(func() { _ = n.watchSetAside(t.Context()) })
 
 	dir := filepath.Join(n.spool, "before-join-1")
-	createFiles(t, n.spool, "manifest", "failed/a.jsonl")
-	if err := linkFiles(n.spool, dir); err != nil {
-		t.Fatal(err)
-	}
-	n.spoolBeforeJoin.Store(&spoolBeforeJoin{dir: dir})
+	createFiles(t, dir, "manifest")
 	n.standing.changed.Fire()
 	floetest.Eventually(t, floetest.Patience, func() error {
 		if len(n.setAsideWarnings()) == 0 {
@@ -64,8 +60,6 @@ func TestSpoolFromBeforeAJoinIsAProblemOnlyIfEventsWereDiscarded(t *testing.T) {
 		return nil
 	})
 	wantListed(t, n, dir, 0, 1)
-	n.spoolBeforeJoin.Store(&spoolBeforeJoin{dir: dir, discarded: 1}) // differs from the hub's count
-	wantListed(t, n, dir, 1, 0)
 }
 
 func TestStateFromBeforeAJoinIsOfferedForSalvageOnlyWithASpool(t *testing.T) {

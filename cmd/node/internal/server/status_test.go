@@ -27,7 +27,7 @@ func TestEverySourceOfTheStatusIsInstalled(t *testing.T) {
 		"the distribution of routes", "the linked clusters", "the streams between nodes",
 		"the broken streams between nodes", "the NATS subscriptions", "the node's condition",
 		"the events from before the start", "the publishers with the role read", "the events of former members", "an earlier --spool-dir",
-		"the spool from before a join", "--seed-routes", "--probe", "the RMR relay", "the listeners", "the Ice clients that were refused", "the hand-overs",
+		"--seed-routes", "--probe", "the RMR relay", "the listeners", "the Ice clients that were refused", "the hand-overs",
 		"the oneway subscribers", "the backlogs of links", "the Ice settings", "the clients' credentials",
 		"the directories that were set aside",
 	}

@@ -26,6 +26,8 @@ type Transition struct {
 	Viewer *access.Permissions
 	// TLS is set if the API needs credentials even without tokens.
 	TLS bool
+	// ByName is set if the user has named what the change removes; see [fsm.Kind.RemovesByName].
+	ByName bool
 	// Pattern identifies a policy that the user has set. Links of its topics get their warning even if it is not new.
 	Pattern string
 	// Now is the time in Unix nanoseconds. It decides whether the backlog of a removed policy is still durable, and which

@@ -334,3 +334,27 @@ func TestLinkWarningsReachPastHealthyLinksAndHideSecretTopics(t *testing.T) {
 		}
 	}
 }
+
+func TestBacklogIsSetAsideOnlyIfDurableUnnamedAndAllNodesCan(t *testing.T) {
+	for _, c := range []struct {
+		version                 uint32
+		durable, byName, wanted bool
+	}{
+		{version: fsm.Version12, durable: true, wanted: true},
+		{version: fsm.Version12, durable: true, byName: true},
+		{version: fsm.Version12},
+		{version: fsm.Version11, durable: true},
+	} {
+		ops := []fsm.Op{fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: c.version}, fsm.CreateTopic{Name: "a"}, subscribe("a", "s")}
+		if c.durable {
+			ops = append(ops, durable("a"))
+		}
+		before := after(t, fsm.New(fsm.Config{}).View(), ops...)
+		change := transition(before, after(t, before, fsm.DestroyTopic{Name: "a"}))
+		change.ByName = c.byName
+
+		if d := change.Losses(t.Context())[0].Discarded; d.SetAside != c.wanted {
+			t.Errorf("%+v: %s", c, d)
+		}
+	}
+}

@@ -46,6 +46,7 @@ type request struct {
 type reply struct {
 	Files   []api.FailedFile
 	Data    []byte
+	Last    bool
 	Removed api.FailedRemoved
 	Error   *api.Error
 }
@@ -70,13 +71,15 @@ func (c *Cluster) serve(ctx context.Context, method string, r request) (out repl
 	var err error
 	switch method {
 	case listMethod:
-		out.Files = c.Local.list()
+		out.Files, err = c.Local.list(ctx)
 	case readMethod:
-		out.Data, err = c.Local.read(r.Selection)
+		var part api.FailedData
+		part, err = c.Local.read(ctx, r.Selection)
+		out.Data, out.Last = part.Data, part.Last
 	case replayMethod:
-		out.Removed, err = c.Local.remove(ctx, r.Selection, step, c.Local.newReplay())
+		out.Removed, err = c.Local.replay(ctx, r.Selection, step)
 	case discardMethod:
-		out.Removed, err = c.Local.remove(ctx, r.Selection, step, discardLine)
+		out.Removed, err = c.Local.discard(ctx, r.Selection, step)
 	}
 	if errors.Is(err, failed.ErrGone) {
 		out.Error = &api.Error{Kind: api.Changed, Message: err.Error()}
@@ -120,7 +123,7 @@ func (c *Cluster) List(ctx context.Context) api.FailedList {
 	list := api.FailedList{Files: []api.FailedFile{}, Missing: []api.MissingNode{}}
 	for i, m := range members {
 		list.Files = append(list.Files, replies[i].Files...)
-		if errs[i] != nil {
+		if errs[i] != nil || replies[i].Error != nil {
 			list.Missing = append(list.Missing, api.MissingNode{Node: m.ID, Reason: "it does not respond"})
 		}
 	}
@@ -148,7 +151,7 @@ func (c *Cluster) callOwner(ctx context.Context, method string, s Selection, sil
 // Read returns the first bytes of a selection.
 func (c *Cluster) Read(ctx context.Context, s Selection) (api.FailedData, error) {
 	out, err := c.callOwner(ctx, readMethod, s, api.Timeout)
-	return api.FailedData{Data: out.Data}, err
+	return api.FailedData{Data: out.Data, Last: out.Last}, err
 }
 
 // Replay returns the first events of a file to their receiver's backlog, up to s.To, and removes them from the file.

@@ -16,8 +16,11 @@ import (
 	"slices"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"floe/fsm"
 	"floe/topics"
+	"floe/topics/subject"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
@@ -28,11 +31,12 @@ import (
 // readBytes limits the result of one read.
 const readBytes = 1 << 20
 
-// Node works on the files of this node.
+// Node works on the files and orphans of this node.
 type Node struct {
-	ID   string
-	Dir  *failed.Dir
-	View func() *fsm.View
+	ID      string
+	Dir     *failed.Dir
+	Orphans Orphans
+	View    func() *fsm.View
 	// Redeliver gives an event to the receiver that it names. The context has a [delivery.Burst].
 	Redeliver func(context.Context, api.Publish) error
 	// CheckPresent returns an error if the receiver that an event names is absent.
@@ -46,7 +50,7 @@ type Selection struct {
 	failed.Span
 }
 
-func (n *Node) list() (files []api.FailedFile) {
+func (n *Node) list(ctx context.Context) (files []api.FailedFile, err error) {
 	n.Dir.Measure()
 	for _, f := range n.Dir.Files() {
 		r, err := n.Dir.Open(f.Span().ID)
@@ -58,8 +62,12 @@ func (n *Node) list() (files []api.FailedFile) {
 			files = append(files, n.describe(f, address{}))
 		}
 	}
-	slices.SortFunc(files, func(a, b api.FailedFile) int { return cmp.Compare(a.Path, b.Path) })
-	return files
+	orphans, err := n.Orphans.Orphans(ctx)
+	for _, o := range orphans {
+		files = append(files, n.describeOrphan(o))
+	}
+	slices.SortStableFunc(files, func(a, b api.FailedFile) int { return cmp.Compare(a.Path, b.Path) })
+	return files, err
 }
 
 // address has the fields of a line that select its receiver.
@@ -75,16 +83,21 @@ func firstAddress(r *failed.Reader) (a address) {
 
 func (n *Node) describe(f failed.File, a address) api.FailedFile {
 	span := f.Span()
-	out := api.FailedFile{Node: n.ID, Path: f.Path, Topic: a.Topic, Link: f.Kind().Link, Cause: "refused", Events: f.Events,
+	out := api.FailedFile{Node: n.ID, Path: f.Path, Topic: a.Topic, Link: f.Kind().Link, Cause: api.CauseRefused, Events: f.Events,
 		ID: span.ID, From: span.From, To: span.To}
 	if f.Kind().TooLarge {
-		out.Cause = "too_large"
+		out.Cause = api.CauseTooLarge
 	}
-	receiver := cmp.Or(a.Subscriber, a.Link)
-	if receiver == nil && a.Topic != nil {
-		receiver = n.subscriberOf(f, *a.Topic)
+	if a.Subscriber == nil && a.Link == nil && a.Topic != nil {
+		a.Subscriber = n.subscriberOf(f, *a.Topic)
 	}
-	if receiver != nil {
+	n.nameReceiver(&out, a)
+	return out
+}
+
+// nameReceiver sets the Receiver and Group of a listed file.
+func (n *Node) nameReceiver(out *api.FailedFile, a address) {
+	if receiver := cmp.Or(a.Subscriber, a.Link); receiver != nil {
 		out.Receiver = *receiver
 	}
 	if a.Link != nil && a.Topic != nil {
@@ -94,7 +107,6 @@ func (n *Node) describe(f failed.File, a address) api.FailedFile {
 			out.Group = s.Group
 		}
 	}
-	return out
 }
 
 // linkName returns the name under which floe links shows the target with an identity, also after the link is gone.
@@ -138,8 +150,33 @@ func (s Selection) covers(topic *string) bool {
 
 var errOtherTopic = &api.Error{Kind: api.Changed, Message: "the next event of the file is not of this topic"}
 
-// read returns the first bytes of a selection. It stops before a line that the selection does not cover.
-func (n *Node) read(s Selection) ([]byte, error) {
+// read returns the first bytes of a selection.
+func (n *Node) read(ctx context.Context, s Selection) (api.FailedData, error) {
+	if o, found := n.Orphans.Orphan(s.ID); found {
+		return n.readOrphan(ctx, s, o)
+	}
+	data, err := n.readFile(s)
+	return api.FailedData{Data: data, Last: s.From+int64(len(data)) == s.To}, err
+}
+
+// replay returns events of a selection to their receiver, for about the time of step.
+func (n *Node) replay(ctx context.Context, s Selection, step time.Duration) (api.FailedRemoved, error) {
+	if o, found := n.Orphans.Orphan(s.ID); found {
+		return removeOrphan(s, o, func() (int, error) { return n.replayOrphan(ctx, o) })
+	}
+	return n.remove(ctx, s, step, n.newReplay())
+}
+
+// discard deletes events of a selection, for about the time of step.
+func (n *Node) discard(ctx context.Context, s Selection, step time.Duration) (api.FailedRemoved, error) {
+	if o, found := n.Orphans.Orphan(s.ID); found {
+		return removeOrphan(s, o, func() (int, error) { return n.Orphans.DiscardOrphan(o.ID) })
+	}
+	return n.remove(ctx, s, step, discardLine)
+}
+
+// readFile stops before a line that the selection does not cover.
+func (n *Node) readFile(s Selection) ([]byte, error) {
 	r, err := n.Dir.Open(s.ID)
 	if err != nil {
 		return nil, err
@@ -267,15 +304,20 @@ func (r *replayStep) replayLine(ctx context.Context, s Selection, f failed.File,
 				Message: fmt.Sprintf("the event names no receiver, and its file belongs to no subscriber of topic %q", event.Topic)}
 		}
 	}
-	if err := r.checkSubscriber(ctx, event); err != nil {
+	if err := r.checkReceiver(ctx, event); err != nil {
 		return err
 	}
 	r.events++
 	return r.Redeliver(ctx, event)
 }
 
-// checkSubscriber keeps the only copy of an event from an absent subscriber, which may be removed with its backlog.
-func (r *replayStep) checkSubscriber(ctx context.Context, event api.Publish) error {
+// checkReceiver keeps the only copy of an event from a topic that is not durable, and from an absent subscriber.
+func (r *replayStep) checkReceiver(ctx context.Context, event api.Publish) error {
+	if v := r.View(); v.Graph.Topic(event.Topic) != nil && !v.PolicyOf(event.Topic).Durable {
+		pattern := shellescape.Quote(string(subject.Append(nil, event.Topic)))
+		return &api.Error{Kind: api.NoSuchPolicy, Message: fmt.Sprintf("topic %q is not durable, so it could lose the events; "+
+			"first run floe policy set --durable -- %s", event.Topic, pattern)}
+	}
 	if event.Subscriber == nil {
 		return nil
 	}
@@ -288,4 +330,19 @@ func (r *replayStep) checkSubscriber(ctx context.Context, event api.Publish) err
 	}
 	r.present = to
 	return nil
+}
+
+// NoReceiver returns the error for an event whose topic lacks the one receiver that the event names.
+func NoReceiver(event api.Publish, to delivery.Recipient) error {
+	refuse := func(kind api.Kind, receiver, name string) error {
+		return &api.Error{Kind: kind,
+			Message: fmt.Sprintf("the event is only for the %s %q, which topic %q does not have", receiver, name, event.Topic)}
+	}
+	if to.Link {
+		return refuse(api.NoSuchLink, "link to", *event.Link)
+	}
+	if _, ok := topics.GroupName(*event.Subscriber); ok {
+		return refuse(api.NoSubscriber, "queue group", to.Identity.Name)
+	}
+	return refuse(api.NoSubscriber, "subscriber", *event.Subscriber)
 }

@@ -13,6 +13,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/fakecluster"
 	"floe/topics"
+	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/internal/failed"
 )
@@ -44,13 +45,32 @@ func newFixture(t *testing.T, content string) *fixture {
 		return nil
 	}}
 	f.CheckPresent = func(context.Context, api.Publish) error { return nil }
+	f.Orphans = delivery.New(delivery.Config{Cluster: f.group})
+	f.commit(fsm.Init{ClusterID: "test", Instance: "IceStorm", Version: fsm.ProgramVersion})
+	f.commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: ">", Durable: true}})
 	f.path = f.Dir.Path("a", "shop/s")
 	if err := f.Dir.Append(f.path, []byte(content)); err != nil {
 		t.Fatal(err)
 	}
-	file := f.list()[0]
+	file := f.files()[0]
 	f.listed = Selection{Topic: file.Topic, Span: failed.Span{ID: file.ID, From: file.From, To: file.To}}
 	return f
+}
+
+func (f *fixture) commit(op fsm.Op) {
+	f.t.Helper()
+	if _, err := f.group.Commit(op); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f *fixture) files() []api.FailedFile {
+	f.t.Helper()
+	files, err := f.list(f.t.Context())
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return files
 }
 
 func (f *fixture) removeAll(step time.Duration, use lineUser) (events int, err error) {
@@ -107,15 +127,14 @@ func TestLineWithoutAReceiverWaitsForTheSubscriberOfItsFile(t *testing.T) {
 		return fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{
 			Identity: topics.Identity{Category: category, Name: "s"}, Proxy: []byte{1}}}
 	}
-	for _, op := range []fsm.Op{fsm.Init{ClusterID: "c", Instance: "i", Version: fsm.ProgramVersion}, fsm.CreateTopic{Name: "a"},
-		subscribe("other"), subscribe("shop")} {
+	for _, op := range []fsm.Op{fsm.CreateTopic{Name: "a"}, subscribe("other"), subscribe("shop")} {
 		f.removeAll(0, f.newReplay())
 		f.want("", old)
 		if _, err := f.group.Propose(t.Context(), op, "test"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := f.list()[0].Receiver; got != "shop/s" {
+	if got := f.files()[0].Receiver; got != "shop/s" {
 		t.Errorf("the receiver is %q", got)
 	}
 	f.removeAll(0, f.newReplay())
@@ -124,7 +143,7 @@ func TestLineWithoutAReceiverWaitsForTheSubscriberOfItsFile(t *testing.T) {
 
 func TestLinkIsListedUnderTheNameOfItsTarget(t *testing.T) {
 	f := newFixture(t, `{"topic":"a","link":"west/topic.News"}`)
-	if got := f.list()[0].Receiver; got != "west/News" {
+	if got := f.files()[0].Receiver; got != "west/News" {
 		t.Errorf("the receiver is %q", got)
 	}
 }
@@ -145,7 +164,7 @@ func TestRequestForAnotherTopicIsRefused(t *testing.T) {
 	for _, content := range []string{line("a", "1"), "damaged\n"} {
 		f := newFixture(t, content)
 		f.listed.Topic = new("b")
-		_, readErr := f.read(f.listed)
+		_, readErr := f.readFile(f.listed)
 		_, discardErr := f.removeAll(0, discardLine)
 		if !errors.Is(readErr, errOtherTopic) || !errors.Is(discardErr, errOtherTopic) {
 			t.Errorf("%q: %v and %v", content, readErr, discardErr)
@@ -161,19 +180,19 @@ func TestReadRevealsNoPartOfALineOfAnotherTopic(t *testing.T) {
 		if _, err := f.remove(t.Context(), f.listed, 0, discardLine); err != nil {
 			t.Fatal(err)
 		}
-		start := f.list()[0].From
+		start := f.files()[0].From
 		for offset, want := range map[int]string{
 			0: own, 9000: own[9000:], len(own): "", len(own) + 5: "", len(own+other) - 1: "", len(own + other): own,
 		} {
 			f.listed.From = start + int64(offset)
-			got, err := f.read(f.listed)
+			got, err := f.readFile(f.listed)
 			if string(got) != want || errors.Is(err, errOtherTopic) != (want == "") {
 				t.Errorf("%.20q from %d: read %d bytes, want %d; %v", other, offset, len(got), len(want), err)
 			}
 		}
 		f.listed.Topic = nil
 		f.listed.From = start
-		if got, err := f.read(f.listed); string(got) != own+other+own {
+		if got, err := f.readFile(f.listed); string(got) != own+other+own {
 			t.Errorf("%.20q without a topic: read %d bytes, %v", other, len(got), err)
 		}
 	}
@@ -182,13 +201,13 @@ func TestReadRevealsNoPartOfALineOfAnotherTopic(t *testing.T) {
 func TestReadIsBoundedAndRefusesPositionsOutsideTheFile(t *testing.T) {
 	content := line("a", strings.Repeat("x", readBytes))
 	f := newFixture(t, content)
-	first, _ := f.read(f.listed)
+	first, _ := f.readFile(f.listed)
 	f.listed.From = readBytes
-	if rest, err := f.read(f.listed); len(first) != readBytes || string(first)+string(rest) != content {
+	if rest, err := f.readFile(f.listed); len(first) != readBytes || string(first)+string(rest) != content {
 		t.Errorf("read %d and %d bytes, %v", len(first), len(rest), err)
 	}
 	f.listed.From = f.listed.To + 1
-	if _, err := f.read(f.listed); !errors.Is(err, failed.ErrGone) {
+	if _, err := f.readFile(f.listed); !errors.Is(err, failed.ErrGone) {
 		t.Errorf("behind the end: %v", err)
 	}
 }
@@ -205,9 +224,9 @@ func TestLastLineWithoutANewlineIsReadAndReplayedOnlyForItsTopic(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		file := f.list()[0]
+		file := f.files()[0]
 		f.listed.Span = failed.Span{ID: file.ID, From: file.From, To: file.To}
-		if got, err := f.read(f.listed); string(got) != c.read || err != nil {
+		if got, err := f.readFile(f.listed); string(got) != c.read || err != nil {
 			t.Errorf("read %q, want %q; %v", got, c.read, err)
 		}
 		_, err = f.removeAll(time.Hour, f.newReplay())
@@ -233,7 +252,7 @@ func TestRemoveReportsNoMoreAtTheEndOfTheSelection(t *testing.T) {
 func TestReadRefusesASelectionThatEndsBehindTheFile(t *testing.T) {
 	f := newFixture(t, line("a", "1"))
 	f.listed.To++
-	if got, err := f.read(f.listed); len(got) > 0 || !errors.Is(err, failed.ErrGone) {
+	if got, err := f.readFile(f.listed); len(got) > 0 || !errors.Is(err, failed.ErrGone) {
 		t.Errorf("read %q, %v", got, err)
 	}
 }
@@ -274,4 +293,18 @@ func TestReplayChecksEachSubscriberOfAMergedFile(t *testing.T) {
 		t.Errorf("replayed %d, %v", events, err)
 	}
 	f.want("1", other+line("a", "3"))
+}
+
+func TestReplayIntoATopicThatIsNoLongerDurableIsRefused(t *testing.T) {
+	f := newFixture(t, line("a", "1")+line("a", "2"))
+	f.commit(fsm.CreateTopic{Name: "a"})
+	f.commit(fsm.DropPolicy{Pattern: ">"})
+
+	events, err := f.removeAll(time.Second, f.newReplay())
+	if events != 0 || f.delivered != "" || f.files()[0].Events != 2 {
+		t.Errorf("replayed %d events, delivered %q", events, f.delivered)
+	}
+	if want := "floe policy set --durable -- a"; err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
+	}
 }

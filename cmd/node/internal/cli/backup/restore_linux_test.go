@@ -54,8 +54,8 @@ func TestRestoreCountsTheDurableEventsOfASeparateSpool(t *testing.T) {
 }
 
 func TestRestoreCountsOnlyTheEventsThatGo(t *testing.T) {
-	const removals = "removes topics: idle, orders\nremoves subscribers, with their backlogs: billing of orders\n" +
-		`removes backlogs: 1 queued event of topic "orders"`
+	const removals = "removes topics: idle, orders\nremoves subscribers: billing of orders\n" +
+		`backlogs set aside for floe failed replay: 1 queued event of topic "orders"`
 	_, empty := clitest.StartNode(t)
 	address := clitest.WithDurableBacklog(t)
 	for source, discards := range map[string]bool{empty: true, address: false} {

@@ -96,22 +96,29 @@ func printReplaced(s *command.Session, old, next *fsm.View, plan api.Plan) {
 		}
 	}
 	list("topics", names)
-	list("links, with their backlogs", links)
-	list("subscribers, with their backlogs", subscribers)
+	list("links", links)
+	list("subscribers", subscribers)
 	var groups []string
 	for _, c := range plan.Changes {
 		if c.Group != "" && c.Op == "unsubscribe" {
 			groups = append(groups, c.Group+" of "+c.From)
 		}
 	}
-	list("queue groups, with their backlogs", groups)
-	var backlogs []string
+	list("queue groups", groups)
+	var discarded, setAside []string
 	for _, l := range plan.Losses {
-		if l.Discarded != nil {
-			backlogs = append(backlogs, l.Discarded.Backlog())
+		switch d := l.Discarded; {
+		case d == nil:
+		case d.SetAside:
+			setAside = append(setAside, d.Backlog())
+		default:
+			discarded = append(discarded, d.Backlog())
 		}
 	}
-	list("backlogs", backlogs)
+	list("backlogs", discarded)
+	if len(setAside) > 0 {
+		console.Fprintf(s.Out, "backlogs set aside for floe failed replay: %s\n", shortList(setAside))
+	}
 	rest := replacementOf(old, next, plan)
 	list("or changes policies", rest.Policies)
 	for _, c := range plan.Changes {

@@ -138,7 +138,11 @@ func (s *Session) printLostReceivers(l api.Loss) {
 	if more := l.Connected - len(l.Clients); more > 0 {
 		s.Linef("- %s of %s", api.Plural(more, "unlisted NATS or HTTP subscriber"), l.Topic)
 	}
-	if d := l.Discarded; d != nil {
+	switch d := l.Discarded; {
+	case d == nil:
+	case d.SetAside:
+		s.Linef("- backlog, set aside for floe failed replay: %s", d.Backlog())
+	default:
 		s.Linef("- backlog: %s", d.Backlog())
 	}
 }

@@ -24,10 +24,11 @@ func FailedCommands() []*command.Spec {
 	return []*command.Spec{
 		{Name: "failed", Short: "list, show, replay or discard events that were set aside",
 			Long: `Work on the events of durable topics that a subscriber or queue group failed on,
-or that were too large for a link. The commands cover all nodes, and the topics
-that you may manage. If a node does not respond, they do the rest, name it and
-exit with 4. The log of the node that set an event aside has the error. RECEIVER
-is a subscriber's identity, a link's target, or group/NAME for a queue group.`,
+that were too large for a link, or whose receiver was removed. The commands cover
+all nodes, and the topics that you may manage. If a node does not respond, they do
+the rest, name it and exit with 4. The log of the node that set an event aside has
+the error. RECEIVER is a subscriber's identity, a link's target, or group/NAME for
+a queue group.`,
 			Example: "floe failed list"},
 		{Name: "list", Parent: "failed", Args: args, Max: 2, Topic: command.FirstArg, HasJSON: true, HasStale: true,
 			Short: "count the failed events of each receiver and node", Example: "floe failed list", Run: withFailed(listFailed)},
@@ -37,8 +38,8 @@ is a subscriber's identity, a link's target, or group/NAME for a queue group.`,
 			Short: "deliver failed events to their receivers again",
 			Long: `Return each failed event to the backlog of its receiver, under the topic's current
 policy. An event leaves its file once that is acknowledged, so an interruption may
-repeat events, but loses none. The events of a receiver that is gone stay, and so do
-those of a subscriber that is absent.`,
+repeat events, but loses none. Events stay, and the exit code is not 0, if their
+receiver is gone or absent, or their topic is no longer durable.`,
 			Example: "floe failed replay orders\nfloe failed replay orders group/billing", Run: withFailed(replayFailed)},
 		{Name: "discard", Parent: "failed", Args: args, Max: 2, Topic: command.FirstArg, HasJSON: true, Flags: command.AddPlanFlags,
 			Short: "delete failed events", Example: "floe failed discard orders group/billing", Run: withFailed(discardFailed)},
@@ -111,7 +112,7 @@ func listFailed(_ context.Context, s *command.Session, _ *command.Call, list api
 			console.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", *cmp.Or(f.Topic, new("?")), cmp.Or(f.Receiver, "?"), f.Node, f.Events, f.Cause)
 		}
 		w.Flush()
-		if len(list.Files) > 0 {
+		if slices.ContainsFunc(list.Files, func(f api.FailedFile) bool { return f.Cause != api.CauseRemoved }) {
 			console.Fprintf(s.Err, "for the errors, search each node's log for \"is set aside\"\n")
 		}
 	})
@@ -156,17 +157,19 @@ func showFailed(ctx context.Context, s *command.Session, _ *command.Call, list a
 // printFailedFile prints only complete lines, so that the output is a valid recording after an error too.
 func printFailedFile(ctx context.Context, s *command.Session, f api.FailedFile) error {
 	var pending []byte
-	for f.From < f.To {
+	for last := f.From == f.To; !last; {
 		part, err := s.Client.ReadFailed(ctx, f)
 		if err != nil {
 			return err
 		}
-		if len(part.Data) == 0 {
+		f.From += int64(len(part.Data))
+		last = part.Last || f.From >= f.To
+		if len(part.Data) == 0 && !last {
 			return io.ErrUnexpectedEOF
 		}
-		f.From += int64(len(part.Data))
+
 		pending = append(pending, part.Data...)
-		if f.From == f.To && !bytes.HasSuffix(pending, []byte("\n")) {
+		if last && len(pending) > 0 && !bytes.HasSuffix(pending, []byte("\n")) {
 			pending = append(pending, '\n')
 		}
 		complete := bytes.LastIndexByte(pending, '\n') + 1
@@ -179,33 +182,29 @@ func printFailedFile(ctx context.Context, s *command.Session, f api.FailedFile) 
 	return nil
 }
 
-// warnOfPolicies names the topics whose current policy can drop a replayed event.
-func warnOfPolicies(ctx context.Context, s *command.Session, list api.FailedList) {
-	needsRetry := map[string]bool{} // by topic; an event that is too large is set aside without --retry, and a group drops none
+// warnOfMaxAge names the topics whose current policy can drop a replayed event.
+func warnOfMaxAge(ctx context.Context, s *command.Session, list api.FailedList) {
+	hasBacklog := map[string]bool{} // by topic; the events of a backlog keep their age
 	for _, f := range list.Files {
 		if f.Topic != nil {
-			needsRetry[*f.Topic] = needsRetry[*f.Topic] || f.Cause == "refused" && f.Group == ""
+			hasBacklog[*f.Topic] = hasBacklog[*f.Topic] || f.Cause == api.CauseRemoved
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(needsRetry)) {
+	for _, name := range slices.Sorted(maps.Keys(hasBacklog)) {
 		topic, err := s.Client.Topic(ctx, name)
-		if err != nil {
-			continue // the replay reports its own errors
+		if err != nil || topic.Policy.MaxAgeSeconds == 0 { // the replay reports its own errors
+			continue
 		}
-		switch {
-		case !topic.Policy.Durable:
-			s.Warn("warning", fmt.Errorf("topic %q is not durable, so an event that fails again is dropped", name))
-		case needsRetry[name] && topic.Policy.RetrySeconds == 0:
-			s.Warn("warning", fmt.Errorf("topic %q has no --retry, so an event that fails again is dropped", name))
+		text := fmt.Sprintf("topic %q has --max-age, so a replayed event that waits for %gs is dropped", name, topic.Policy.MaxAgeSeconds)
+		if hasBacklog[name] {
+			text += "; for a removed receiver's backlog, that time counts from the publishing"
 		}
-		if age := topic.Policy.MaxAgeSeconds; age > 0 {
-			s.Warn("warning", fmt.Errorf("topic %q has --max-age, so a replayed event that waits for %gs is dropped", name, age))
-		}
+		s.Warn("warning", errors.New(text))
 	}
 }
 
 func replayFailed(ctx context.Context, s *command.Session, _ *command.Call, list api.FailedList) error {
-	warnOfPolicies(ctx, s, list)
+	warnOfMaxAge(ctx, s, list)
 	err := removeFailed(ctx, s, list, "replayed", s.Client.ReplayFailed)
 	if refused, ok := errors.AsType[*api.Error](err); ok {
 		switch refused.Kind {

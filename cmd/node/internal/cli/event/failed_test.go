@@ -81,9 +81,8 @@ func TestFailedReplayWarnsOfAPolicyThatCanDropItsEvents(t *testing.T) {
 	clitest.MustRun(t, address, "create", "orders")
 	for flags, want := range map[string]string{
 		"--durable --retry 1s":              "",
-		"--durable":                         "has no --retry",
+		"--durable":                         "",
 		"--durable --retry 1s --max-age 8s": "waits for 8s",
-		"--durable=false --max-age 8s":      "is not durable",
 	} {
 		clitest.MustRun(t, address, strings.Fields("policy set orders "+flags)...)
 		_, _, errs := clitest.RunAt(address, "failed", "replay")
@@ -155,5 +154,40 @@ func TestFailedReplayServesASubscriberThatIsBusyWithARepeatedEvent(t *testing.T)
 	clitest.MustRun(t, address, "failed", "replay")
 	finish()
 	poll.Until(t, "the replayed event", replayed.Load)
+	wantFailedEvents(t, address, "")
+}
+
+func TestPrunedGroupKeepsItsEventsForOneReplay(t *testing.T) {
+	_, address := clitest.StartNode(t, "--stop-timeout", "100ms")
+	const graph = "create orders\npolicy set orders --durable\ngroup add orders audit\n"
+	withBilling := clitest.WriteTemp(t, "with.txt", graph+"group add orders billing\n")
+	clitest.MustRun(t, address, "apply", withBilling)
+	events := strings.Repeat(`{"topic":"orders","text":"`+strings.Repeat("x", 1000)+"\"}\n", 3000) // they take several reads
+	clitest.MustRun(t, address, "pub", "--replay", clitest.WriteTemp(t, "events.jsonl", events), "--speed", "max")
+	wantOutput := func(code int, want string, args ...string) {
+		t.Helper()
+		if got, out, errs := clitest.RunAt(address, args...); got != code || !strings.Contains(out+errs, want) {
+			t.Fatalf("%s: exit %d, want %d and %q: %s%s", args, got, code, want, out, errs)
+		}
+	}
+
+	without := clitest.WriteTemp(t, "without.txt", graph)
+	wantOutput(0, `"set_aside": true`, "apply", without, "--prune", "--diff", "--json")
+	wantOutput(0, "set aside for floe failed replay: 3000 queued events", "apply", without, "--prune")
+	wantOutput(0, "group/billing", "failed", "list")
+	shown, _ := clitest.MustRun(t, address, "failed", "show", "orders", "group/billing")
+	if n := strings.Count(shown, `"subscriber":"group/billing"`); n != 3000 || strings.Count(shown, "\n") != n {
+		t.Errorf("%d events are shown", n)
+	}
+	wantOutput(1, `only for the queue group "billing"`, "failed", "replay")
+
+	clitest.MustRun(t, address, "apply", withBilling)
+	wantOutput(0, "replayed 3000 events", "failed", "replay")
+	wantOutput(0, "discarded 3000 queued events", "group", "remove", "orders", "billing")
+	wantFailedEvents(t, address, "")
+
+	wantOutput(0, "set aside", "apply", clitest.WriteTemp(t, "other.txt", "create other\n"), "--prune")
+	wantOutput(1, `topic "orders" does not exist`, "failed", "replay")
+	wantOutput(0, "discarded 3000 events", "failed", "discard")
 	wantFailedEvents(t, address, "")
 }

@@ -49,9 +49,9 @@ cluster keeps 10,000 changes or 8 MiB.`,
 			Short: "revert topics, links and routes to an earlier index",
 			Long: `Revert topics, links, costs, queue groups, loaded routes and MEIDs to an index
 from floe history. The revert is atomic, and is refused if anything changes after the
-difference is shown. A topic that was created since goes with its subscribers and
-backlogs. A destroyed topic returns with its subscriptions and a new id. On a
-terminal the command asks for confirmation.`,
+difference is shown. A topic that was created since goes with its subscribers, and
+durable backlogs are set aside. A destroyed topic returns with its subscriptions and
+a new id. On a terminal the command asks for confirmation.`,
 			Flags: func(f *pflag.FlagSet) {
 				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, 0, math.MaxInt64), "to", "`INDEX` to revert to (required)")
 				f.Bool("diff", false, "only print what would change")

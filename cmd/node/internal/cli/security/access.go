@@ -149,7 +149,11 @@ func accessPlan(changed api.GrantChanged) (plan api.Plan) {
 func warnOfAccess(s *command.Session, changed api.GrantChanged) {
 	for _, d := range changed.Discarded {
 		text := d.String()
-		if !changed.Applied {
+		switch {
+		case changed.Applied:
+		case d.SetAside:
+			text = "would set aside " + d.Backlog()
+		default:
 			text = "would discard " + d.Backlog()
 		}
 		s.Warn("warning", errors.New(text))
