@@ -24,6 +24,7 @@ func failedFixture(t *testing.T, content string) (w *fixture, query string) {
 	span := dir.Files()[0].Span()
 	w, _ = actionFixture(t, dir)
 	w.group.Must(fsm.SetMember{Member: fsm.Member{ID: "n1"}})
+	w.group.Must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a.x", Durable: true}})
 	return w, fmt.Sprintf("node=n1&id=%s&to=%d", url.QueryEscape(span.ID), span.To)
 }
 

@@ -34,7 +34,7 @@ type FailedFile struct {
 	// ID identifies the file until it is emptied or edited, or its node restarts.
 	ID string `json:"id"`
 	// From and To are the byte positions of the listed events. Events that fail later come after To.
-	// The length of a removed receiver's backlog is unknown, so its To is only an upper limit.
+	// The length of a removed receiver's backlog is unknown, so To is then only an upper limit.
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
 }
