@@ -31,6 +31,9 @@ func TestRestoreDatesTheStateThatItReplaces(t *testing.T) {
 		if v.Restoration.Kept != c.want {
 			t.Errorf("%s: %+v, want %+v", name, v.Restoration.Kept, c.want)
 		}
+		if v.Shift != 109 {
+			t.Errorf("%s: the versions continue at %d, want 109", name, v.Shift)
+		}
 	}
 }
 

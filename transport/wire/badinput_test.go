@@ -326,3 +326,15 @@ func TestShutdownClosesHalfOpenConnectionsAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestResponseAcceptsOnlyWithItsKindAndVersion(t *testing.T) {
+	for p, accepts := range map[preamble]bool{
+		{version: version, kind: kindRaft, status: statusOK}:     true,
+		{version: version + 1, kind: kindRaft, status: statusOK}: false,
+		{version: version, kind: kindRPC, status: statusOK}:      false,
+	} {
+		if err := p.refusal(kindRaft); (err == nil) != accepts {
+			t.Errorf("%+v: %v", p, err)
+		}
+	}
+}

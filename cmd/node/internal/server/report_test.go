@@ -1,8 +1,11 @@
 package server
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"floe/cluster"
 	"floe/transport/http/api"
@@ -35,5 +38,18 @@ func TestFindingsOfOtherNodesKeepTheirCodesAndNameTheNodeOnce(t *testing.T) {
 		{Warning: true, Text: "node n3: open"}, waiting}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestProblemsOfATooOldMemberAreLeftOut(t *testing.T) {
+	n := openIn(t, t.TempDir(), "")
+	defer n.Close()
+	members := []cluster.MemberInfo{{ID: "old", TooOld: true}, {ID: "new"}}
+	reports := map[string]api.NodeReport{"old": {Problems: []string{"skip the entry"}}, "new": {Problems: []string{"the disk is full"}}}
+
+	out := api.Status{Node: n.cluster.ID()}
+	nodesAPI{n}.addReports(&out, nil, members, reports, nil, time.Now())
+	if got := fmt.Sprint(out.Problems); strings.Contains(got, "skip") || !strings.Contains(got, "the disk is full") {
+		t.Errorf("problems = %s", got)
 	}
 }
