@@ -399,3 +399,20 @@ func TestEventGetsNoReceiptIfItsLastReceiverGoesWhileItIsPublished(t *testing.T)
 		})
 	}
 }
+
+func TestOrphanKeepsAnIdentityWithSlashes(t *testing.T) {
+	for _, id := range []topics.Identity{{Name: "a/b"}, {Category: "a/b", Name: "c"}, {Category: "a", Name: "b/c"}} {
+		withDurableTopic(t, func(t *testing.T, run *durableRun) {
+			run.unsubscribe()
+			run.g.Commit(fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: id}})
+			run.acknowledged("a", 0, 3)
+			run.handOverAfter(func() { run.g.Commit(fsm.Batch{Ops: []fsm.Op{fsm.Unsubscribe{Topic: "a", Identity: id}}}) })
+			run.orphans()
+			run.restartAfter(func() {})
+
+			if got := run.onlyOrphan(3).To.Identity; got != id {
+				t.Errorf("got %+v, want %+v", got, id)
+			}
+		})
+	}
+}

@@ -21,6 +21,8 @@ type savedOwner struct {
 	Serial  uint64
 	// Label guards against a serial that was reused after a cluster recovery.
 	Label []byte
+	// NameSize is the length of the identity's name, which ends the label. Releases up to v0.14.0 do not store it.
+	NameSize int `json:",omitempty"`
 	// Index is a Raft index at which the receiver existed. Releases up to v0.4.0 store neither it nor Link.
 	Index uint64 `json:",omitempty"`
 	Link  bool   `json:",omitempty"`
@@ -48,7 +50,7 @@ func parseOwner(text []byte) (o savedOwner) {
 
 func (r *Receiver) identify() savedOwner {
 	label := []byte(r.name + "\x00" + r.label())
-	return savedOwner{Cluster: r.cluster, Topic: r.topic, Serial: r.serial, Label: label, Index: r.index, Link: r.link,
+	return savedOwner{Cluster: r.cluster, Topic: r.topic, Serial: r.serial, Label: label, NameSize: len(r.id.Name), Index: r.index, Link: r.link,
 		Target: r.targetCluster(), Durable: r.Durable(), Keep: time.Duration(r.keep.Load()), Retry: r.Retry(),
 		ReplayedUntil: r.replayedUntil.Load()}
 }
@@ -79,12 +81,16 @@ func (o savedOwner) encode() json.RawMessage {
 	return text
 }
 
-// recipient parses the label. A label does not escape slashes, so the first one is taken to end the category.
+// recipient parses the label. A label does not escape slashes, so without NameSize the first is taken to end the category.
 func (o *savedOwner) recipient() (topic string, to Recipient) {
 	topic, label, _ := strings.Cut(string(o.Label), "\x00")
 	to = Recipient{Identity: topics.Identity{Name: label}, Link: o.Link}
-	if category, name, found := strings.Cut(label, "/"); found && category != "" {
-		to.Identity = topics.Identity{Category: category, Name: name}
+	slash := strings.IndexByte(label, '/')
+	if o.NameSize > 0 {
+		slash = len(label) - o.NameSize - 1
+	}
+	if slash > 0 {
+		to.Identity = topics.Identity{Category: label[:slash], Name: label[slash+1:]}
 	}
 	return topic, to
 }

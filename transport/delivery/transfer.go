@@ -37,7 +37,8 @@ type Share struct {
 	Serial   uint64
 	Label    []byte
 	From, To int
-	// Index, Link and Orphan are as in savedOwner. Replayed is set if some of the events were replayed.
+	// NameSize, Index, Link and Orphan are as in savedOwner. Replayed is set if some of the events were replayed.
+	NameSize               int
 	Index                  uint64
 	Link, Orphan, Replayed bool
 }
@@ -208,8 +209,8 @@ func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parc
 				parcel.Durable, parcel.Keep = s.Durable, max(parcel.Keep, s.Keep)
 				parcel.Retry = max(parcel.Retry, s.Retry)
 				parcel.Shares = append(parcel.Shares, Share{
-					Serial: s.Serial, Label: s.Label, From: share.From, To: share.To, Index: s.Index, Link: s.Link,
-					Orphan: s.Orphan, Replayed: s.ReplayedUntil >= run.Entries[share.From].At,
+					Serial: s.Serial, Label: s.Label, From: share.From, To: share.To, NameSize: s.NameSize, Index: s.Index,
+					Link: s.Link, Orphan: s.Orphan, Replayed: s.ReplayedUntil >= run.Entries[share.From].At,
 				})
 			}
 			h.addNotes(parcel.Events, p.sources[cursors[0]].Target)
@@ -331,8 +332,8 @@ func (h *Hub) Adopt(ctx context.Context, parcels []Parcel) (gone int, err error)
 // cursorFor returns the backlog that takes a share: that of its receiver, or an orphan that it adds to orphans. If there is
 // neither, it reports the events as discarded and returns nil. h.mu must be held.
 func (h *Hub) cursorFor(v *fsm.View, p Parcel, share Share, past func() pastRemovals, orphans map[orphanKey]*orphan) *backlog.Cursor {
-	owner := savedOwner{Cluster: p.Cluster, Topic: p.Topic, Serial: share.Serial, Label: share.Label, Index: share.Index,
-		Link: share.Link, Durable: p.Durable, Keep: p.Keep, Retry: p.Retry, Orphan: share.Orphan}
+	owner := savedOwner{Cluster: p.Cluster, Topic: p.Topic, Serial: share.Serial, Label: share.Label, NameSize: share.NameSize,
+		Index: share.Index, Link: share.Link, Durable: p.Durable, Keep: p.Keep, Retry: p.Retry, Orphan: share.Orphan}
 	if r := h.find(v, &owner); r != nil {
 		if p.Durable {
 			r.inheritDurable(p.Keep, p.Retry)

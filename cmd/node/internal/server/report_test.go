@@ -45,7 +45,10 @@ func TestProblemsOfATooOldMemberAreLeftOut(t *testing.T) {
 	n := openIn(t, t.TempDir(), "")
 	defer n.Close()
 	members := []cluster.MemberInfo{{ID: "old", TooOld: true}, {ID: "new"}}
-	reports := map[string]api.NodeReport{"old": {Problems: []string{"skip the entry"}}, "new": {Problems: []string{"the disk is full"}}}
+	reports := map[string]api.NodeReport{
+		"old": {Answers: true, Findings: []api.StatusFinding{{Text: "skip the entry"}}},
+		"new": {Answers: true, Findings: []api.StatusFinding{{Text: "the disk is full"}}},
+	}
 
 	out := api.Status{Node: n.cluster.ID()}
 	nodesAPI{n}.addReports(&out, nil, members, reports, nil, time.Now())

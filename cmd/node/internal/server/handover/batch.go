@@ -38,6 +38,7 @@ type wireShare struct {
 	From   int    `codec:"f"`
 	To     int    `codec:"t"`
 	// v0.14.0 and older send none of these, and ignore them.
+	NameSize int    `codec:"n,omitempty"`
 	Index    uint64 `codec:"i,omitempty"`
 	Link     bool   `codec:"k,omitempty"`
 	Orphan   bool   `codec:"o,omitempty"`
