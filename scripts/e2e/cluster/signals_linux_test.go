@@ -135,8 +135,8 @@ func TestNodeStopsCleanlyAfterStraySignalsWithItsOutputClosed(t *testing.T) {
 	noError(t, cmd.Wait())
 }
 
-// A node that reads its settings from a pipe cannot stop cleanly, so only a second signal ends it.
-func TestSecondSignalKillsUnlessItFollowsAtOnce(t *testing.T) {
+// A node that reads its settings from a pipe cannot stop cleanly, so only a second Ctrl-C ends it.
+func TestSecondInterruptKillsUnlessItFollowsAtOnce(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "floe.toml")
 	noError(t, syscall.Mkfifo(path, 0o600))
@@ -144,7 +144,7 @@ func TestSecondSignalKillsUnlessItFollowsAtOnce(t *testing.T) {
 	n.Start()
 	defer openOnceRead(t, path).Close()
 	pid, first := n.PID(), time.Now()
-	waitUntil(t, "end of the process", func() bool { return syscall.Kill(pid, syscall.SIGTERM) != nil })
+	waitUntil(t, "end of the process", func() bool { return syscall.Kill(pid, syscall.SIGINT) != nil })
 	n.AwaitEnd()
 	if took := time.Since(first); took < 250*time.Millisecond {
 		t.Errorf("a signal killed the node %s after the first", took)

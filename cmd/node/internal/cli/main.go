@@ -28,7 +28,8 @@ import (
 func Main(release string) {
 	version = release
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// A second signal kills the process, unless it is a duplicate of the first.
+	// A second signal kills the process, unless it is a duplicate of the first. A node survives SIGTERM; see
+	// node.ProtectProcess.
 	context.AfterFunc(ctx, func() { time.AfterFunc(command.DuplicateSignalWindow, stop) })
 	code := Run(ctx, os.Args[1:], command.Process{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.LookupEnv, Environ: os.Environ()})
 	os.Exit(code)

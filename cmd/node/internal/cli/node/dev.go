@@ -54,7 +54,7 @@ func runDev(ctx context.Context, s *command.Session, c *command.Call) error {
 	}
 	ctx, stop := untilTerminalCloses(ctx) // a closed terminal leaves nothing behind
 	defer stop()
-	surviveHangups()
+	surviveSignals()
 
 	args := c.Args
 	if file := c.Text("config"); file != "" {

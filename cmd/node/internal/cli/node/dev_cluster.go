@@ -231,7 +231,7 @@ func (c *devCluster) stop() error {
 	deadline := time.Now().Add(devTimeout)
 	signalled := map[int]bool{}
 	end := func(p *os.Process) {
-		if !signalled[p.Pid] { // a second SIGTERM would cut the node's shutdown short
+		if !signalled[p.Pid] {
 			signalled[p.Pid] = true
 			_ = p.Signal(signal)          // it may have exited
 			_ = p.Signal(syscall.SIGCONT) // it may be paused

@@ -12,9 +12,9 @@ import (
 	"floe/cmd/node/internal/cli/command"
 )
 
-// ProtectProcess makes the process survive hangups, and keeps its keys out of core dumps.
+// ProtectProcess makes the process survive hangups and a repeated SIGTERM, and keeps its keys out of core dumps.
 func ProtectProcess(std command.Process) error {
-	surviveHangups()
+	surviveSignals()
 	// Go dumps core only in this mode, which the systemd unit selects. The ban is not general, because it also hides
 	// the process from its own user's lsof and debuggers.
 	if mode, _ := std.Env("GOTRACEBACK"); mode != "crash" {
@@ -26,14 +26,15 @@ func ProtectProcess(std command.Process) error {
 	return nil
 }
 
-// surviveHangups keeps the process running after SIGHUP, and after the reader of its output has gone. By default both
-// end it at once, which loses the queued events. It catches the signals, because children would inherit ignoring them.
-func surviveHangups() {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGPIPE)
+// surviveSignals keeps the process running after SIGHUP, after the reader of its output has gone, and after a SIGTERM
+// during its stop, which supervisors and scripts send unasked. By default each ends it at once, which loses the queued
+// events. It catches the signals, because children would inherit ignoring them.
+func surviveSignals() {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGTERM)
 }
 
 // untilTerminalCloses returns a context that ends once the process has both received SIGHUP and lost its terminal.
-// It must be called before surviveHangups, which hides that the process runs under nohup.
+// It must be called before surviveSignals, which hides that the process runs under nohup.
 func untilTerminalCloses(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	if signal.Ignored(syscall.SIGHUP) || !hasTerminal() {
