@@ -18,6 +18,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/internal/eventcost"
+	"floe/transport/internal/httpguard"
 	"floe/transport/standing"
 )
 
@@ -238,6 +239,7 @@ func (s *eventService) subscribe(w http.ResponseWriter, r *http.Request) error {
 		defer s.streams.access.follow(r, stream, cancel)()
 		var watching sync.WaitGroup
 		watching.Go(func() { cancel(awaitStreamRefusal(ctx, s.replica.standing)) })
+		watching.Go(func() { lines.bearWithSlowReader(ctx, httpguard.Conn(r)) })
 		s.copyLines(ctx, r, lines, stream)
 		reportDisconnect(r, lines, stream)
 		cancel(nil)

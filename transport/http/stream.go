@@ -27,7 +27,7 @@ type streamer struct {
 func (s *streamer) writeLines(w http.ResponseWriter, r *http.Request, contentType string, write func(context.Context, *lineWriter)) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the lines back until its buffer is full
-	lines := &lineWriter{to: w, control: http.NewResponseController(w)}
+	lines := &lineWriter{to: w, control: http.NewResponseController(w), patience: bodyTimeout}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.stopping, func() {
@@ -43,11 +43,12 @@ type lineWriter struct {
 	control *http.ResponseController
 	err     error // of the first write that failed
 
-	mu  sync.Mutex
-	end time.Time // deadline for all writes; zero until shutdown begins
+	mu       sync.Mutex
+	patience time.Duration // a client that reads nothing for this long is disconnected
+	end      time.Time     // deadline for all writes; zero until shutdown begins
 }
 
-// write sends and flushes one line. A client that reads nothing for bodyTimeout is disconnected.
+// write sends and flushes one line.
 func (l *lineWriter) write(line any) error {
 	return cmp.Or(l.buffer(line), l.flush())
 }
@@ -93,7 +94,7 @@ func (l *lineWriter) setDeadline() {
 	defer l.mu.Unlock()
 	until := l.end
 	if until.IsZero() {
-		until = time.Now().Add(bodyTimeout)
+		until = time.Now().Add(l.patience)
 	}
 	_ = l.control.SetWriteDeadline(until) // httptest's recorder has no deadlines
 }

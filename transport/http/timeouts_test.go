@@ -176,7 +176,11 @@ func TestUnreadStreamClosesConnection(t *testing.T) {
 						time.Sleep(time.Second)
 					}
 				}
-				s.wantOpen(58*time.Second, 1)
+				patience := time.Minute
+				if strings.Contains(path, "events") { // it has a backlog to lose
+					patience = 10 * time.Minute
+				}
+				s.wantOpen(patience-2*time.Second, 1)
 				s.wantOpen(5*time.Second, 0) // the server writes at least every 2 s
 				s.wantLine("did not read the response in time")
 				if strings.Contains(path, "events") && !s.stream.closed.Load() {

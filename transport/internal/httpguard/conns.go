@@ -161,3 +161,11 @@ func Served(r *http.Request) {
 		c.served.Store(true)
 	}
 }
+
+// Conn returns the accepted connection of a request, below any TLS. It returns nil if no [Listener] accepted it.
+func Conn(r *http.Request) net.Conn {
+	if c, ok := connOf(r.Context().Value(connKey{})); ok {
+		return c.Conn
+	}
+	return nil
+}
