@@ -139,7 +139,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: read(s.links.list),
 			summary: "List links. Those that leave the cluster include this node's counters.", params: []param{topic}},
 		{pattern: "POST /v1/links", id: "link", role: fsm.RoleOperate, grant: byHandler,
-			handler: withBody(s.links.link, bodyLimit, "from", "to"),
+			handler: s.links.linkHandler(),
 			summary: "Create a link, or change its cost or address with `replace`. `at` is the address of another Ice server."},
 		{pattern: "POST /v1/links/batch", id: "changeLinks", role: fsm.RoleOperate, grant: byHandler,
 			handler: withBody(s.links.changeEach, bodyLimit, "changes"),

@@ -65,12 +65,35 @@ func (s *linkService) withEncryption(v *fsm.View, links []api.Link) []api.Link {
 	return links
 }
 
-func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink) (api.Link, error) {
+// linkBody is an [api.NewLink] that tells a missing cost from 0.
+type linkBody struct {
+	api.NewLink
+	Cost *int32 `json:"cost"`
+}
+
+// linkHandler serves POST /v1/links.
+func (s *linkService) linkHandler() handler {
+	h := withBody(s.link, bodyLimit, "from", "to")
+	h.body = api.NewLink{}
+	return h
+}
+
+func (s *linkService) link(ctx context.Context, r *http.Request, body linkBody) (api.Link, error) {
+	req := body.NewLink
+	if body.Cost != nil {
+		req.Cost = *body.Cost
+	}
 	op, err := s.linkOp(ctx, req)
 	if err != nil {
 		return api.Link{}, err
 	}
+
 	graph := s.replica.View().Graph
+	if movable := op.Remote != nil && op.Remote.Messages == nil; movable && body.Cost == nil {
+		if old := graph.FindLink(op.From, op.Remote.Identity); old != nil {
+			op.Cost = old.Cost
+		}
+	}
 	namesake := replacesNamesake(graph, op)
 	if namesake {
 		op.Replace = false

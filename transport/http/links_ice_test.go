@@ -103,6 +103,10 @@ func TestIceLinkKeepsItsSerialWhenItsCostOrAddressChanges(t *testing.T) {
 		{`"to":"a/b/X","cost":7`, "@ one", 7},
 		{`"to":"a/b/X","cost":7,"at":"@two"`, "@ two", 7},
 		{`"to":"X","cluster":"a/b","cost":3`, "@ two", 3},
+		{`"to":"a/b/X","at":"@one"`, "@ one", 3},
+		{`"to":"a/b/X","at":"@one","cost":null`, "@ one", 3},
+		{`"to":"a/b/X"`, "@ one", 3},
+		{`"to":"a/b/X","at":"@two","cost":0`, "@ two", 0},
 	} {
 		got := w.withToken(t, "root", `POST /v1/links {"from":"a.x","replace":true,`+c.fields+"}")
 		l := w.group.View().Graph.Topic("a.x").Links[0]
@@ -112,6 +116,27 @@ func TestIceLinkKeepsItsSerialWhenItsCostOrAddressChanges(t *testing.T) {
 	}
 	if got := w.withToken(t, "root", "GET /v1/history"); !strings.Contains(got, "with cost 7 at '@ two', was 7 at '@ one'") {
 		t.Errorf("the history lacks the addresses: %s", got)
+	}
+}
+
+func TestReplaceWithoutACostKeepsOnlyThatOfALinkThatCanMove(t *testing.T) {
+	w, _, _ := teamFixture(t)
+	messages := topics.ToMessages(topics.Messages{MType: 7, SubID: -1})
+	w.group.Must(fsm.Link{From: "a.x", Remote: iceTarget("east", "X", "@one"), Cost: 5},
+		fsm.Link{From: "a.x", To: "secret", Cost: 5}, fsm.Link{From: "a.x", Remote: &messages, Cost: 5})
+
+	for i, c := range []struct {
+		fields string
+		cost   int32
+	}{
+		{`"to":"east/X"`, 5}, // it moves to the registered cluster
+		{`"to":"secret"`, 0},
+		{`"to":"7","messages":true`, 0},
+	} {
+		got := w.withToken(t, "root", `POST /v1/links {"from":"a.x","replace":true,`+c.fields+"}")
+		if l := w.group.View().Graph.Topic("a.x").Links[i]; l.Cost != c.cost || icelink.Is(l.Remote) {
+			t.Errorf("%+v: got %s and the link %+v", c, got, l)
+		}
 	}
 }
 

@@ -30,9 +30,10 @@ instead of TO, events are routed as RMR messages of that type and subscription i
 
 With --at, TO is INSTANCE/TOPIC of an IceStorm or another Ice server, which must
 respond and have that topic. The address is its endpoints or @ADAPTER, after any
-proxy options: '-s:ssl -h HOST -p 10001'. With --replace, a link keeps its backlog,
-and its cost becomes COST, or 0 without one. Without --at it keeps its address,
-unless a cluster is registered as INSTANCE: it then leads to that cluster.`,
+proxy options: '-s:ssl -h HOST -p 10001'. With --replace, a link keeps its backlog.
+Without COST, one to another cluster or server keeps its cost too, and any other
+gets 0. Without --at it keeps its address, unless a cluster is registered as
+INSTANCE: it then leads to that cluster.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("replace", false, "change the cost or address of an existing link atomically")
 				f.Var(flagvalue.Text(""), "at", "link to a topic of the Ice server at this `ADDRESS`")
@@ -73,6 +74,13 @@ func runLink(ctx context.Context, s *command.Session, c *command.Call) error {
 	if mayBeRemote && !req.Messages {
 		to = farClient(s)
 		defer to.Close()
+
+		const withCost = 3 // FROM TO COST
+		if req.Replace && len(c.Args) < withCost {
+			if req.Cost, err = remoteCost(ctx, s, req); err != nil {
+				return err
+			}
+		}
 	}
 	link, err := to.Link(ctx, req)
 	if err == nil {
@@ -95,6 +103,22 @@ func runLink(ctx context.Context, s *command.Session, c *command.Call) error {
 		return withAddressHint(err)
 	}
 	return WithReplaceHint(err)
+}
+
+// remoteCost returns the cost of the link to another cluster or server that req replaces, or 0 if there is none.
+func remoteCost(ctx context.Context, s *command.Session, req api.NewLink) (int32, error) {
+	to := req.To
+	if req.Cluster != "" {
+		to = req.Cluster + "/" + req.To
+	}
+
+	all, err := s.Client.TopicLinks(ctx, req.From)
+	for _, l := range all {
+		if l.To == to && l.Remote != "" && l.Remote != api.ToMessages {
+			return l.Cost, nil
+		}
+	}
+	return 0, err
 }
 
 // withAddressHint explains the refusal of a link with --at.
