@@ -115,6 +115,7 @@ func (e *tableEdit) leave(r *route) {
 	e.now.entries -= len(r.entries)
 	if r.fresh {
 		r.fresh = false // so that settle skips it
+		r.entries = nil // or e.fresh would keep every earlier list of a key with many senders
 		return
 	}
 	e.now.digest = e.now.digest.Sub(r.digest)
