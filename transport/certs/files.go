@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -80,9 +81,27 @@ func writeAtomic(name string, data []byte) error {
 	})
 }
 
+// maxFileSize is many times the size of a bundle of all public CAs. It ends the read of a device such as /dev/zero.
+const maxFileSize = 16 << 20
+
+// ReadFile returns the content of a file with certificates or a key. It fails if the file is too large to be one.
+func ReadFile(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+
+	content, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	if len(content) > maxFileSize {
+		return nil, fmt.Errorf("%s: more than %d bytes, which is too large for certificates or a key", name, maxFileSize)
+	}
+	return content, err
+}
+
 // ReadCertificates reads all certificates in a PEM file. It fails if there is none.
 func ReadCertificates(name string) ([]*x509.Certificate, error) {
-	rest, err := os.ReadFile(name)
+	rest, err := ReadFile(name)
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ func cleanPEM(text []byte) []byte {
 // readKeyPair reads a certificate chain and its key from PEM files, or from one
 // PKCS#12 file. Without keyFile the key is in certFile.
 func readKeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
-	chain, err := os.ReadFile(certFile)
+	chain, err := ReadFile(certFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -33,7 +33,7 @@ func readKeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
 	if bytes.HasPrefix(chain, []byte(derSequence)) && !bytes.Contains(chain, []byte("-----BEGIN")) {
 		return decodePKCS12(chain, password)
 	}
-	key, err := os.ReadFile(cmp.Or(keyFile, certFile))
+	key, err := ReadFile(cmp.Or(keyFile, certFile))
 	if err != nil {
 		return tls.Certificate{}, err
 	}

@@ -22,7 +22,12 @@ const (
 	MaxWord = 1 << 20
 	// MaxWords is the maximum number of words in a command.
 	MaxWords = 100_000
+	// maxCommand is the maximum length of a command with its comments, in bytes. It is more than a node accepts as a whole
+	// script, and ends the read of a device such as /dev/zero.
+	maxCommand = 64 << 20
 )
+
+var errEndless = fmt.Errorf("a command has no end after %d bytes", maxCommand)
 
 // Word is one word of a command.
 type Word struct {
@@ -70,6 +75,7 @@ type Reader struct {
 	back  []byte // stack of unread bytes
 	line  int
 	words int // number of words in the current command so far
+	bytes int // number of bytes read for the current command so far
 	// afterLineComment and afterBlockComment are set if such a comment has consumed a newline since the last word.
 	afterLineComment, afterBlockComment bool
 	joined                              bool // see Joined
@@ -95,11 +101,12 @@ func (r *Reader) Pending() bool { return r.words > 0 }
 func (r *Reader) Joined() bool { return r.joined }
 
 // Next returns the next command. It returns io.EOF at the end of the input, an *[Error] for a syntax error, or the
-// source's error. After a syntax error, the next call resumes past it.
+// source's error. After a syntax error, the next call resumes past it. A command without an end is no syntax error.
 func (r *Reader) Next() (Command, error) {
 	defer func() { r.words = 0 }()
 	var c Command
 	r.joined = false
+	r.bytes = 0
 	for {
 		r.afterLineComment = false
 		r.afterBlockComment = false
@@ -114,6 +121,7 @@ func (r *Reader) Next() (Command, error) {
 			return c, nil
 		}
 		if end {
+			r.bytes = 0
 			continue
 		}
 		if len(c.Words) == 0 {
@@ -190,6 +198,10 @@ func (r *Reader) take() (byte, error) {
 		r.back = r.back[:n-1]
 		return c, nil
 	}
+	if r.bytes == maxCommand {
+		return 0, errEndless
+	}
+	r.bytes++
 	return r.src.ReadByte()
 }
 

@@ -18,7 +18,13 @@ import (
 const streamLimit = 256 << 20
 
 // Read returns the normalized content of a file.
-func Read(path string) ([]byte, error) { return read(path, streamLimit) }
+func Read(path string) ([]byte, error) {
+	b, err := ReadRaw(path)
+	return []byte(Normalize(string(b))), err
+}
+
+// ReadRaw is like [Read] for a file that may be binary. It changes no byte.
+func ReadRaw(path string) ([]byte, error) { return read(path, streamLimit) }
 
 // read fails if the file yields over limit bytes more than its size, which is 0 for a pipe or a device.
 func read(path string, limit int64) ([]byte, error) {
@@ -34,7 +40,7 @@ func read(path string, limit int64) ([]byte, error) {
 	if int64(len(b)) > limit {
 		return nil, fmt.Errorf("read %s: no end after %d bytes", path, limit)
 	}
-	return []byte(Normalize(string(b))), err
+	return b, err
 }
 
 // Normalize returns text as [NewReader] reads it.

@@ -51,8 +51,11 @@ func TestReadLimitsADeviceButNoRegularFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte("over the limit\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := read(path, limit); err != nil || string(got) != "over the limit\n" {
+	if got, err := read(path, limit); err != nil || string(got) != "over the limit\r\n" {
 		t.Errorf("a file: got %q, %v", got, err)
+	}
+	if got, err := Read(path); err != nil || string(got) != "over the limit\n" {
+		t.Errorf("a text file: got %q, %v", got, err)
 	}
 }
 

@@ -174,7 +174,7 @@ func readIceStorm(ctx context.Context, path, instance string) (source iceSource,
 		source.contents, err = iceimport.ReadDatabase(ctx, path, instance)
 		return source, err
 	}
-	b, err := os.ReadFile(path)
+	b, err := textfile.ReadRaw(path)
 	if err != nil {
 		return source, err
 	}

@@ -172,7 +172,7 @@ func keepReplaced(s *command.Session, c *command.Call, files ...string) error {
 	}
 	suffix := unusedSuffix(files)
 	for _, file := range files {
-		content, err := os.ReadFile(file)
+		content, err := certs.ReadFile(file)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
