@@ -167,12 +167,12 @@ func (o EndSubscriptions) apply(d *draft) (Result, error) {
 }
 
 // Ends reports whether the op removes a subscription. From [Version7] on, one of a durable topic waits for a renewal
-// until its certificates have been expired for the policy's Keep.
+// until its certificates have been expired for [View.GraceOf].
 func (o EndSubscriptions) Ends(v *View, topic string, s *topics.Subscription) bool {
 	if !s.Lapsed(o.Now, o.Lost) {
 		return false
 	}
-	return v.Version < Version7 || s.Lapsed(o.Now-int64(v.PolicyOf(topic).Keep/time.Second), o.Lost)
+	return v.Version < Version7 || s.Lapsed(o.Now-int64(v.GraceOf(topic)/time.Second), o.Lost)
 }
 
 // updateCredentials gives each subscription that matches the Credentials and ByAdmin that update returns.

@@ -98,6 +98,7 @@ const (
 	//   - a [TakeOver] by a certificate from the address that has subscribed without one
 	//   - the mark of a worker's error in the answers between nodes; older nodes read it as a Nak, so it is used before the
 	//     cluster has this version
+	//   - durable policies without a limit ([Policy.Unlimited])
 	Version12 = 12
 
 	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.

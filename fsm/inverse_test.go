@@ -16,7 +16,7 @@ func TestSimulatePredictsABatchAndInverseUndoesIt(t *testing.T) {
 		return fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(routing.Parse(text, routing.Options{}).Update)}
 	}
 	policy := func(pattern string) fsm.Op {
-		return fsm.SetPolicy{Policy: fsm.Policy{Pattern: pattern, Durable: true}.WithDefaults()}
+		return fsm.SetPolicy{Policy: fsm.Policy{Pattern: pattern, Durable: true}}
 	}
 	describe := func(v *fsm.View) string { // without ids, which are new after an undo
 		text := fmt.Sprint(v.Clusters, v.Policies, v.Grants.Policy(), string(v.Routes.Loaded.AppendText(nil)))

@@ -15,7 +15,7 @@ import (
 
 // Replicas must agree on these limits, so they can change only with the cluster version.
 const (
-	// DefaultKeep is the Keep of a durable policy that sets none.
+	// DefaultKeep is the [View.GraceOf] of a durable policy that sets no Keep. Below [Version12], it becomes its Keep.
 	DefaultKeep = time.Hour
 
 	maxPolicies   = 1024
@@ -34,9 +34,11 @@ const (
 // Policy sets how the events of the topics that match a NATS pattern are delivered.
 type Policy struct {
 	Pattern string `codec:"p"`
-	// Durable selects at-least-once delivery. An unreachable subscriber is then kept for Keep.
-	Durable bool          `codec:"d,omitempty"`
-	Keep    time.Duration `codec:"k,omitempty"`
+	// Durable selects at-least-once delivery.
+	Durable bool `codec:"d,omitempty"`
+	// Keep, unless 0, is how long an unreachable subscriber, or a link whose target is gone, is kept. Without it, links
+	// and named subscribers stay until a user removes them, which needs [Version12].
+	Keep time.Duration `codec:"k,omitempty"`
 	// MaxAge, unless 0, is how long an event may wait before it is dropped.
 	MaxAge time.Duration `codec:"a,omitempty"`
 	// Retry, unless 0, is how long an event that a durable subscriber fails on is repeated before it is set aside.
@@ -64,6 +66,25 @@ func (p Policy) String() string {
 		text += " --max-age " + DurationText(p.MaxAge)
 	}
 	return strings.TrimPrefix(text, " ")
+}
+
+// Unlimited reports whether the policy keeps links and named subscribers until a user removes them.
+func (p Policy) Unlimited() bool { return p.Durable && p.Keep == 0 }
+
+// Grace is [View.GraceOf] for one policy. The result of [View.PolicyOf] is not enough for it.
+func (p Policy) Grace() time.Duration {
+	if p.Unlimited() {
+		return DefaultKeep
+	}
+	return p.Keep
+}
+
+// KeepText returns the Keep of a durable policy as users see it.
+func (p Policy) KeepText() string {
+	if p.Unlimited() {
+		return "unlimited"
+	}
+	return DurationText(p.Keep)
 }
 
 // DurationText formats a duration without trailing zero units: 1m instead of 1m0s. The digest of a policy contains it.
@@ -97,24 +118,46 @@ func (p Policy) Check() error {
 	return &Refusal{Kind: ErrPolicy, Name: fmt.Sprintf("%.100s", p.Pattern), Detail: problem}
 }
 
-// PolicyOf combines the policies that match a topic, which need not exist. It is durable, or has receipts, if any does.
-// It has the longest Keep and Retry and the shortest MaxAge. The result has no pattern, and is zero if no policy matches.
+// PolicyOf combines the policies that match a topic, which need not exist. It is durable, unlimited, or has receipts, if
+// any is or does. It has the longest Keep and Retry and the shortest MaxAge. The result has no pattern, and is zero if no
+// policy matches.
 func (v *View) PolicyOf(topic string) (all Policy) {
+	v.eachPolicyOf(topic, all.add)
+	return all
+}
+
+// GraceOf returns how long a durable topic waits even if its policy is unlimited: for a subscriber whose identity is a
+// UUID, for the renewal of a certificate, and for any receiver once the policy has ended. That is the longest Keep of its
+// policies, where an unlimited one counts as [DefaultKeep]. It is 0 for an ordinary topic.
+func (v *View) GraceOf(topic string) (longest time.Duration) {
+	v.eachPolicyOf(topic, func(p Policy) { longest = max(longest, p.Grace()) })
+	return longest
+}
+
+// eachPolicyOf visits the policies that match a topic.
+func (v *View) eachPolicyOf(topic string, visit func(Policy)) {
 	if len(v.Policies) == 0 {
-		return all
+		return
 	}
 	name := subject.Append(make([]byte, 0, 128), topic)
+	visitMatching := func(policies []Policy) {
+		for _, p := range policies {
+			if subject.Matches(p.Pattern, name) {
+				visit(p)
+			}
+		}
+	}
+
 	// A pattern that matches equals the name up to its first wildcard, so only a few ranges of the sorted list can.
 	candidates := v.Policies
 	for i := 0; i < len(name) && len(candidates) > fewPolicies; i++ {
 		if i == 0 || name[i-1] == '.' {
-			all.addMatching(withByteAt(candidates, i, '*'), name)
-			all.addMatching(withByteAt(candidates, i, '>'), name)
+			visitMatching(withByteAt(candidates, i, '*'))
+			visitMatching(withByteAt(candidates, i, '>'))
 		}
 		candidates = withByteAt(candidates, i, name[i])
 	}
-	all.addMatching(candidates, name)
-	return all
+	visitMatching(candidates)
 }
 
 // fewPolicies is how many policies are faster to try than to search.
@@ -128,19 +171,18 @@ func withByteAt(policies []Policy, i int, b byte) []Policy {
 	return policies[firstFrom(int(b)):firstFrom(int(b)+1)]
 }
 
-// addMatching combines p with the policies that match a name.
-func (p *Policy) addMatching(policies []Policy, name []byte) {
-	for _, other := range policies {
-		if !subject.Matches(other.Pattern, name) {
-			continue
-		}
-		p.Durable = p.Durable || other.Durable
-		p.Receipts = p.Receipts || other.Receipts
+// add combines p with another policy of its topic.
+func (p *Policy) add(other Policy) {
+	if p.Unlimited() || other.Unlimited() {
+		p.Keep = 0
+	} else {
 		p.Keep = max(p.Keep, other.Keep)
-		p.Retry = max(p.Retry, other.Retry)
-		if other.MaxAge > 0 && (p.MaxAge == 0 || other.MaxAge < p.MaxAge) {
-			p.MaxAge = other.MaxAge
-		}
+	}
+	p.Durable = p.Durable || other.Durable
+	p.Receipts = p.Receipts || other.Receipts
+	p.Retry = max(p.Retry, other.Retry)
+	if other.MaxAge > 0 && (p.MaxAge == 0 || other.MaxAge < p.MaxAge) {
+		p.MaxAge = other.MaxAge
 	}
 }
 
@@ -160,9 +202,9 @@ func (SetPolicy) Kind() Kind { return KindSetPolicy }
 // Kind implements [Op].
 func (DropPolicy) Kind() Kind { return KindDropPolicy }
 
-// WithDefaults returns the policy as [SetPolicy] stores it.
-func (p Policy) WithDefaults() Policy {
-	if p.Durable && p.Keep == 0 {
+// StoredAt returns the policy as [SetPolicy] stores it at a cluster version.
+func (p Policy) StoredAt(version uint32) Policy {
+	if p.Unlimited() && version < Version12 {
 		p.Keep = DefaultKeep
 	}
 	return p
@@ -172,7 +214,7 @@ func (o SetPolicy) apply(d *draft) (Result, error) {
 	if err := o.Policy.Check(); err != nil {
 		return Result{}, err
 	}
-	d.Policies = put(d.Policies, o.Policy.WithDefaults(), func(p Policy) string { return p.Pattern })
+	d.Policies = put(d.Policies, o.Policy.StoredAt(d.Version), func(p Policy) string { return p.Pattern })
 	if len(d.Policies) > maxPolicies {
 		return Result{}, &Refusal{Kind: ErrPolicy, Name: o.Policy.Pattern,
 			Detail: fmt.Sprintf("a cluster has at most %d policies", maxPolicies)}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/topics"
 )
 
 func setPolicy(pattern string, durable bool, keep, maxAge time.Duration) fsm.SetPolicy {
@@ -140,5 +141,56 @@ func TestDurationTextOmitsZeroUnits(t *testing.T) {
 		if back, err := time.ParseDuration(fsm.DurationText(d)); err != nil || back != d {
 			t.Errorf("%v comes back as %v, %v", d, back, err)
 		}
+	}
+}
+
+func TestPolicyWithoutKeepIsUnlimitedFromVersion12(t *testing.T) {
+	n := nodeAt(fsm.Version11)
+	n.must(t, setPolicy("early", true, 0, 0))
+	digest := n.View().Digest()
+	n.must(t, fsm.RaiseVersion{Version: fsm.Version12})
+	wantEqual(t, "the digest after the upgrade", n.View().Digest(), digest)
+
+	n.mustAll(t, setPolicy("late", true, 0, 0), setPolicy("typed", true, time.Hour, 0))
+	v := restored(t, snapshotOf(t, n.State)).View()
+	for topic, want := range map[string]string{"early": "1h", "late": "unlimited", "typed": "1h"} {
+		wantEqual(t, topic, v.PolicyOf(topic).KeepText(), want)
+	}
+	wantEqual(t, "the snapshot's digest", v.Digest(), n.View().Digest())
+
+	n.must(t, setPolicy("early", true, 0, 0))
+	wantEqual(t, "set again", n.View().PolicyOf("early").Unlimited(), true)
+	if n.View().Digest() == v.Digest() {
+		t.Error("the digest does not tell an hour from no limit")
+	}
+}
+
+func TestOverlappingPoliciesGiveEachReceiverItsLongestTime(t *testing.T) {
+	n := nodeAt(fsm.Version12)
+	n.mustAll(t, setPolicy("*.long", true, 24*time.Hour, 0), setPolicy("*.short", true, time.Second, 0), setPolicy(">", false, 0, time.Hour),
+		setPolicy("open.*", true, 0, 0), setPolicy("open.later", true, 2*time.Hour, 0))
+	for _, c := range []struct {
+		topic     string
+		unlimited bool
+		grace     time.Duration
+	}{
+		{"open.x", true, time.Hour},
+		{"open.long", true, 24 * time.Hour},
+		{"open.later", true, 2 * time.Hour},
+		{"open.short", true, time.Hour},
+		{"x.short", false, time.Second},
+		{"ordinary", false, 0},
+	} {
+		wantEqual(t, c.topic+" is unlimited", n.View().PolicyOf(c.topic).Unlimited(), c.unlimited)
+		wantEqual(t, "the grace of "+c.topic, n.View().GraceOf(c.topic), c.grace)
+	}
+}
+
+func TestUnlimitedPolicyKeepsAnExpiredSubscriptionForAnHour(t *testing.T) {
+	n := nodeAt(fsm.Version12)
+	n.must(t, setPolicy("a", true, 0, 0))
+	s := &topics.Subscription{Credentials: []topics.Credential{{Ends: 1000, Authorities: []string{"ca"}}}}
+	for expired, want := range map[int64]bool{3599: false, 3600: true} {
+		wantEqual(t, fmt.Sprint("ends after ", expired), fsm.EndSubscriptions{Now: 1000 + expired}.Ends(n.View(), "a", s), want)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A durable subscriber is removed after one absence of its policy's Keep. Deliveries show whether it is still absent.
+// A durable subscriber with a limit is removed after one absence of that time. Deliveries show whether it is still absent.
 // Once its backlog has expired there are none, so the reaper pings it instead.
 
 // idleCheck is how often a durable subscriber in an outage is checked for having nothing to retry.

@@ -8,6 +8,7 @@ import (
 
 	"floe/cluster/finding"
 	"floe/topics"
+	"floe/transport/internal/advice"
 	"floe/transport/internal/icelink"
 )
 
@@ -68,6 +69,9 @@ func (r *Receiver) appendIfDown(problems finding.List, graph *topics.Graph) find
 	text := fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
 		r.name, linkName(r.id), r.failures.down.UTC().Format(time.RFC3339), cause)
 	text += linkAdvice(r.name, graph.FindLink(r.name, r.id), cause)
+	if r.unlimited.Load() {
+		text += removalAdvice(advice.Unlink(r.name, linkName(r.id)))
+	}
 	return append(problems, finding.Finding{Code: finding.DeliveryStuck, Topic: r.name, Text: text})
 }
 

@@ -3,7 +3,6 @@ package delivery
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -14,6 +13,7 @@ import (
 	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/topics/subject"
+	"floe/transport/internal/advice"
 )
 
 // ailment describes a durable subscriber that is not healthy.
@@ -64,11 +64,14 @@ func (a ailment) String() string {
 	keep := fsm.Policy{Keep: time.Duration(a.keep.Load())}
 	switch a.condition {
 	case absent:
+		if a.unlimited.Load() {
+			return who + " is absent or hangs; its events wait until it is restarted" + removalAdvice(advice.Unsubscribe(a.name, a.id))
+		}
 		return fmt.Sprintf("%s is absent or hangs; its events wait until it is restarted, or is removed after %s", who, keep)
 	case silent:
 		return fmt.Sprintf("%s has not replied for over %v, and its events wait", who, heldUpAfter)
 	case withheld:
-		return fmt.Sprintf("%s is paused, because its certificate is no longer valid; renew it within %s of its expiry", who, keep)
+		return fmt.Sprintf("%s is paused, because its certificate is no longer valid; renew it within %s of its expiry", who, keep.KeepText())
 	}
 	next := "a policy with --retry sets such an event aside"
 	if retry := a.Retry(); retry > 0 {
@@ -77,8 +80,6 @@ func (a ailment) String() string {
 	next += retryAdvice(a.hub.cluster.View(), a.name)
 	return fmt.Sprintf("%s keeps failing on an event, and later ones wait: %q; %s", who, fmt.Sprint(a.cause), next)
 }
-
-var uuid = regexp.MustCompile(`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
 
 // uuidGroup stands for the absent subscribers of a topic whose identity is a UUID, and which agree in ailment.gone.
 type uuidGroup struct {
@@ -104,7 +105,7 @@ func waitingWarnings(ailments []ailment) finding.List {
 	random := map[uuidGroup][]string{}
 	for _, a := range ailments {
 		switch {
-		case a.condition == absent && a.group == "" && uuid.MatchString(a.label()):
+		case a.condition == absent && a.id.IsUUID():
 			group := uuidGroup{topic: a.name, gone: a.gone}
 			random[group] = append(random[group], a.label())
 		case a.condition != stuck:
@@ -153,7 +154,7 @@ func (h *Hub) spoolProblems() (problems finding.List) {
 	add := func(effect string, owner []byte, events, bytes int) {
 		holder := parseOwner(owner)
 		whose := holder.describe()
-		remedy := "bring it back or remove it" + ageAdvice(v, whose.Topic)
+		remedy := "bring it back or remove it" + holder.removalClause(v) + ageAdvice(v, whose.Topic)
 		if holder.Orphan {
 			remedy = "it was removed, so use floe failed replay or floe failed discard, or raise --spool-bytes"
 		}
@@ -171,6 +172,35 @@ func (h *Hub) spoolProblems() (problems finding.List) {
 		add("the spool is full for a durable topic that has used its share, so that topic refuses events", b.Reader.Owner(), b.Events, b.Bytes)
 	}
 	return shorten(problems, "backlogs have used their share of the spool")
+}
+
+// removalAdvice returns the clause for a receiver that floe never removes. An outage does not show that it is gone.
+func removalAdvice(command string) string {
+	return "; if it will never return, run `" + command + "`, which discards its backlog"
+}
+
+// removalClause names the command that removes the owner of a backlog. It is "" if the view lacks that receiver.
+func (o *savedOwner) removalClause(v *fsm.View) string {
+	t := v.Graph.ByID(o.Topic)
+	if t == nil || lineageOf(v) != o.Cluster {
+		return ""
+	}
+
+	for _, l := range t.Links {
+		if l.Serial == o.Serial && l.Remote != nil {
+			return " with `" + advice.Unlink(t.Name, linkName(l.Remote.Identity)) + "`"
+		}
+	}
+	for _, s := range t.Subscriptions {
+		switch {
+		case s.Serial != o.Serial:
+		case s.Group != "":
+			return " with `" + advice.RemoveGroup(t.Name, s.Group) + "`"
+		default:
+			return " with `" + advice.Unsubscribe(t.Name, s.Identity) + "`"
+		}
+	}
+	return ""
 }
 
 // advisedRetry is the --retry that the manual recommends.

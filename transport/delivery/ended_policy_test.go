@@ -123,7 +123,7 @@ func TestNodeThatStartsAfterAPolicyHasEndedWaitsForItsKeep(t *testing.T) {
 			g.subscribe("a", "s")
 			g.subscribe("b", "s")
 			o.setFail("s", &Failure{Unreachable, errors.New("down")})
-			g.setPolicy(fsm.Policy{Durable: true})
+			g.setPolicy(fsm.Policy{Durable: true, Keep: fsm.DefaultKeep})
 			time.Sleep(time.Hour)
 			g.CommitAt(time.Now(), end)
 			time.Sleep(fsm.DefaultKeep - time.Minute)

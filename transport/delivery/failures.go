@@ -53,6 +53,7 @@ type situation struct {
 
 	link, durable bool
 	keep, retry   time.Duration // of a durable receiver's policy
+	unlimited     bool          // keep does not apply: only a user removes the receiver
 	held          bool          // see Hub.holds
 	overrun       bool          // see Queue.overrun
 	inFlight      int
@@ -161,7 +162,7 @@ func (m *failures) counts(s situation) bool {
 // classOf returns the class with which a failure counts. A durable subscriber that restarts may not have added its object
 // yet, and the target of a durable link may be created again within the policy's Keep.
 func (m *failures) classOf(f Failure, s situation) Class {
-	goneForKeep := s.link && m.counts(s) && s.now.Sub(m.counting) >= s.keep
+	goneForKeep := s.link && !s.unlimited && m.counts(s) && s.now.Sub(m.counting) >= s.keep
 	if f.Class == Hard && s.durable && !goneForKeep {
 		return Unwilling
 	}
@@ -172,7 +173,7 @@ func (m *failures) classOf(f Failure, s situation) Class {
 func (m *failures) count(f Failure, s situation) (next time.Time, exhausted bool) {
 	rules := m.paced(s)
 	switch {
-	case f.Class == Unsupported, f.Class == Unreachable && s.now.Before(m.graceUntil):
+	case s.unlimited, f.Class == Unsupported, f.Class == Unreachable && s.now.Before(m.graceUntil):
 		rules.Retry = -1
 	case !m.graceUntil.IsZero() && rules.Retry >= 0: // the failures so far do not count
 		m.graceUntil = time.Time{}
@@ -238,6 +239,12 @@ func (m *failures) reconsider(s situation) action {
 		return action{}
 	}
 	return m.wait(s.now, s)
+}
+
+// countAgain is reconsider for an outage that counts towards a removal only from now on.
+func (m *failures) countAgain(s situation) action {
+	m.counting = s.now
+	return m.reconsider(s)
 }
 
 // propose checks a verdict just before the reaper proposes it, and reports whether to do so.

@@ -130,7 +130,7 @@ func (t *Topic) subscribers(v *fsm.View, g *topics.Topic) []*Receiver {
 	if t.events == nil && len(g.Subscriptions) > 0 {
 		t.events = t.hub.budget.store.NewLog(true)
 	}
-	list, policy := make([]*Receiver, len(g.Subscriptions)), v.PolicyOf(t.name)
+	list, policy := make([]*Receiver, len(g.Subscriptions)), policyOf(v, t.name)
 	for i := range g.Subscriptions {
 		s := &g.Subscriptions[i]
 		old := t.receivers[s.Serial]
@@ -189,7 +189,7 @@ func (t *Topic) externalLink(v *fsm.View, g *topics.Topic, l *topics.Link) *Rece
 	if old != nil {
 		t.replace(old, r)
 	}
-	r.setPolicy(v.PolicyOf(t.name))
+	r.setPolicy(policyOf(v, t.name))
 	t.add(r)
 	return r
 }

@@ -163,7 +163,7 @@ func TestDrainWaitsForAGroupUnlessOnlyItsRepeatsWait(t *testing.T) {
 }
 
 func TestStatusAdvisesAGroupToSetARetryButNotToShortenIt(t *testing.T) {
-	for retry, want := range map[time.Duration]string{0: "--durable --keep 1h --retry 5s", time.Hour: "after --retry 1h, unless nearly all fail"} {
+	for retry, want := range map[time.Duration]string{0: "--durable --retry 5s", time.Hour: "after --retry 1h, unless nearly all fail"} {
 		withDurableTopic(t, func(t *testing.T, run *durableRun) {
 			run.g.setPolicy(fsm.Policy{Durable: true, Retry: retry})
 			run.useGroup().ReportGroup(func() GroupReport { return GroupReport{Failures: 2, Cause: errors.New("no")} })

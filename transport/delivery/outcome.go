@@ -187,7 +187,7 @@ func (r *Receiver) situation() situation {
 	s := situation{
 		now: time.Now(), present: r.hub.config.Presence.Since(),
 		link: r.link, durable: r.Durable(), keep: time.Duration(r.keep.Load()), retry: r.Retry(),
-		held: r.hub.holds(r), overrun: r.queue.overrun, inFlight: r.queue.inFlight,
+		unlimited: r.unlimited.Load(), held: r.hub.holds(r), overrun: r.queue.overrun, inFlight: r.queue.inFlight,
 	}
 	if !r.link {
 		s.leastDelay = time.Duration(r.hub.failing.Load()-unpacedFailing) * retryPace

@@ -14,12 +14,25 @@ import (
 // receiverPolicy is the policy of a receiver's topic, as far as it applies. Changes need the locks of hub and receiver.
 type receiverPolicy struct {
 	durable atomic.Bool
-	keep    atomic.Int64 // a time.Duration
-	retry   atomic.Int64 // a time.Duration
-	maxAge  atomic.Int64 // a time.Duration
+	// keep is the topic's [fsm.View.GraceOf]. It does not apply while unlimited is set, which only a current policy does.
+	// Saved backlogs and parcels therefore carry only keep.
+	keep      atomic.Int64
+	unlimited atomic.Bool
+	retry     atomic.Int64 // a time.Duration
+	maxAge    atomic.Int64 // a time.Duration
 	// durableUntil is set if the topic is no longer durable. The receiver stays so for the events up to that time.
 	durableUntil int64
 	maxTail      int // of a durable receiver
+}
+
+// topicPolicy is what the policies of a view say about one topic.
+type topicPolicy struct {
+	fsm.Policy
+	grace time.Duration
+}
+
+func policyOf(v *fsm.View, topic string) topicPolicy {
+	return topicPolicy{v.PolicyOf(topic), v.GraceOf(topic)}
 }
 
 // datagramSender is a [Sender] that may be unable to get replies.
@@ -65,7 +78,7 @@ func (h *Hub) followPolicies(v *fsm.View) {
 	}
 	h.policies = v.Policies
 	for t := range h.open {
-		p := v.PolicyOf(t.name)
+		p := policyOf(v, t.name)
 		for _, r := range t.receivers {
 			r.setPolicy(p)
 		}
@@ -73,13 +86,15 @@ func (h *Hub) followPolicies(v *fsm.View) {
 }
 
 // setPolicy needs the hub's lock.
-func (r *Receiver) setPolicy(p fsm.Policy) {
-	if unaffected := p == (fsm.Policy{}) && !r.Durable() && r.MaxAge() == 0; unaffected {
+func (r *Receiver) setPolicy(p topicPolicy) {
+	if unaffected := p == (topicPolicy{}) && !r.Durable() && r.MaxAge() == 0; unaffected {
 		return
 	}
 	if p.Durable && r.canBeDurable() {
-		r.makeDurable(p.Keep, p.Retry, 0)
+		r.makeDurable(p.grace, p.Retry, 0)
+		r.setUnlimited(p.Unlimited() && (r.link || !r.id.IsUUID()))
 	} else if r.Durable() && r.durableUntil == 0 {
+		r.setUnlimited(false)
 		r.durableUntil = r.hub.budget.Now()
 		r.endDurable()
 	}
@@ -89,6 +104,19 @@ func (r *Receiver) setPolicy(p fsm.Policy) {
 	r.queue.maxAge = p.MaxAge
 	r.queue.cursor.SetMaxAge(p.MaxAge)
 	r.hub.policyWork.Notify()
+}
+
+// setUnlimited lifts or restores the limit on the receiver's absence. An absence counts only while there is a limit, so
+// the end of a policy, which may be undone, removes no receiver at once. The hub's lock must be held.
+func (r *Receiver) setUnlimited(unlimited bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.unlimited.Swap(unlimited) == unlimited {
+		return
+	}
+
+	r.hub.reaper.withdraw(r)
+	r.act(r.failures.countAgain(r.situation()))
 }
 
 // makeDurable needs the hub's lock.

@@ -34,7 +34,7 @@ func (s *topicService) setPolicy(ctx context.Context, r *http.Request, req api.P
 		return api.Policy{}, err
 	}
 	_, err := s.replica.propose(ctx, r, fsm.SetPolicy{Policy: p})
-	return PolicyToAPI(p.WithDefaults()), err
+	return PolicyToAPI(p.StoredAt(s.replica.View().Version)), err
 }
 
 func (s *topicService) removePolicy(ctx context.Context, r *http.Request) (api.Removed, error) {

@@ -16,6 +16,7 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
+	"floe/transport/http/api"
 	"floe/transport/native"
 )
 
@@ -41,9 +42,9 @@ func TestPoliciesAreValidatedAndShownWithTheirTopics(t *testing.T) {
 		`404 DELETE /v1/policies?pattern=b`,
 	})
 	for path, want := range map[string]string{
-		"/v1/policies":            `[{"pattern":"*","durable":false,"max_age_seconds":0.3},{"pattern":"a","durable":true,"keep_seconds":3600}]`,
-		"/v1/topics?name=a":       `"policy":{"durable":true,"keep_seconds":3600,"max_age_seconds":0.3}`,
-		"/v1/trace/topic?topic=a": "a: policy --durable --keep 1h --max-age 300ms",
+		"/v1/policies":            `[{"pattern":"*","durable":false,"max_age_seconds":0.3},{"pattern":"a","durable":true}]`,
+		"/v1/topics?name=a":       `"policy":{"durable":true,"max_age_seconds":0.3}`,
+		"/v1/trace/topic?topic=a": "a: policy --durable --max-age 300ms",
 	} {
 		w := httptest.NewRecorder()
 		if h.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost"+path, nil)); !strings.Contains(w.Body.String(), want) {
@@ -54,7 +55,8 @@ func TestPoliciesAreValidatedAndShownWithTheirTopics(t *testing.T) {
 
 func TestPlanOfAPolicyWarnsOnlyIfItShortensKeep(t *testing.T) {
 	h := durableAPI(t, t.TempDir())
-	for keep, warns := range map[string]bool{"60": true, "7200": false} {
+	serveAll(t, h, []string{`200 POST /v1/policies {"pattern":"a","durable":true,"keep_seconds":3600}`})
+	for keep, warns := range map[string]bool{"60": true, "7200": false, "0": false} {
 		policy := `{"pattern":"a","durable":true,"keep_seconds":` + keep + `}`
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest("POST", "http://localhost/v1/policies/plan", strings.NewReader(policy)))
@@ -89,6 +91,16 @@ func TestGroupIsRefusedUntilAnUpgradedNodeHasLed(t *testing.T) {
 		h.ServeHTTP(w, httptest.NewRequest("POST", "http://localhost"+path, strings.NewReader(body)))
 		if w.Code != http.StatusConflict || !regexp.MustCompile(want).MatchString(w.Body.String()) {
 			t.Errorf("%s: %d %s", path, w.Code, w.Body)
+		}
+	}
+}
+
+func TestSetPolicyReturnsTheKeepThatTheClusterVersionStores(t *testing.T) {
+	for version, want := range map[uint32]float64{fsm.Version11: 3600, fsm.Version12: 0} {
+		_, c := groupAPI(version)
+		set := apitest.MustCall[api.Policy](t, c, "POST", "/v1/policies", api.Policy{Pattern: "b", Durable: true})
+		if set.KeepSeconds != want {
+			t.Errorf("version %d: got %+v, want %v seconds", version, set, want)
 		}
 	}
 }

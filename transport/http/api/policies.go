@@ -13,7 +13,8 @@ type Policy struct {
 	Pattern string `json:"pattern,omitempty"`
 	// Durable selects at-least-once delivery to queue groups, Ice subscribers and links.
 	Durable bool `json:"durable"`
-	// KeepSeconds is how long an unreachable subscriber of a durable topic is kept. In a request, 0 means an hour.
+	// KeepSeconds, unless 0, is how long an unreachable subscriber of a durable topic is kept. Without it, links and named
+	// subscribers stay until they are removed, and a subscriber whose identity is a UUID is kept for an hour.
 	KeepSeconds float64 `json:"keep_seconds,omitempty"`
 	// MaxAgeSeconds, unless 0, is how long an event may wait before it is dropped.
 	MaxAgeSeconds float64 `json:"max_age_seconds,omitempty"`

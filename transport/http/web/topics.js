@@ -289,8 +289,9 @@ const when = (t) => t ? dateAndTime(t) : 'some time ago';
 function policyNote(p) {
   if (!p) return null;
   const time = (s) => s % 3600 === 0 ? `${s / 3600} h` : s % 60 === 0 ? `${s / 60} min` : `${s} s`;
+  const kept = p.keep_seconds ? `for ${time(p.keep_seconds)}` : 'for an unlimited time, unless its identity is a UUID';
   return el('p', { class: 'note' },
-    p.durable ? `Durable: delivered at least once to Ice subscribers, declared queue groups and links, but not to other NATS or HTTP subscribers. An unreachable Ice subscriber is kept for ${time(p.keep_seconds)}. ` : '',
+    p.durable ? `Durable: delivered at least once to Ice subscribers, declared queue groups and links, but not to other NATS or HTTP subscribers. An unreachable Ice subscriber is kept ${kept}. ` : '',
     p.retry_seconds ? `A failed event is repeated for ${time(p.retry_seconds)}, and then set aside. ` : '',
     p.receipts ? 'floe answers each NATS request with a receipt. ' : '',
     p.max_age_seconds ? `Events expire after ${time(p.max_age_seconds)}.` : '');

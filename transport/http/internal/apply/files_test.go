@@ -12,6 +12,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
+	"floe/scripts/floetest/fakenode"
 	"floe/scripts/floetest/needs"
 	"floe/topics"
 	floehttp "floe/transport/http"
@@ -21,7 +22,7 @@ import (
 func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 	want := apitest.Files("graph.txt", "create A\ncreate B\ncreate lab.x\ncreate lab.y\nlink A B 1\nlink A east/X 3\nlink A lab.x 0\nlink lab.x lab.y 0\n",
 		"groups.txt", "group none\n", "routes.txt", routeToB, "meids.txt", twoMEIDs, "clusters.txt", "clusters add east h1:1,h2:7400\n",
-		"policies.txt", `policy set "a;\"b.>" --durable --keep 1h`+"\n",
+		"policies.txt", `policy set "a;\"b.>" --durable`+"\n",
 		"access.txt", "access default allow\naccess grant 10.0.0.1/32 --subscribe A\naccess grant token:ci --publish \"a.*\" --publish b\n")
 	configured(t).wantExport(t, want.Files)
 	w := newFixture(t)
@@ -47,6 +48,24 @@ func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 	empty.AllowWidening = true
 	w.ApplyFiles(t, apitest.Pruning(empty))
 	w.wantExport(t, empty.Files)
+}
+
+func TestScriptWithoutKeepLiftsTheLimitOnceTheClusterIsUpgraded(t *testing.T) {
+	g := apitest.EmptyGroup()
+	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version11})
+	c := apitest.Client{Handler: fakenode.NewServer(floehttp.Config{Cluster: g}).Handler()}
+	script := apitest.Files("policies.txt", "policy set a --durable\n")
+	wantAfterTwoApplies := func(want string) {
+		t.Helper()
+		first, again := c.ApplyFiles(t, script), c.ApplyFiles(t, script)
+		if got := g.View().PolicyOf("a").KeepText(); got != want || again.Index != first.Index {
+			t.Errorf("got %s, want %s; the second apply: %+v", got, want, again)
+		}
+	}
+
+	wantAfterTwoApplies("1h")
+	g.Must(fsm.RaiseVersion{Version: fsm.Version12})
+	wantAfterTwoApplies("unlimited")
 }
 
 func TestGraphLargerThanALogEntryIsExportedInFilesThatApply(t *testing.T) {

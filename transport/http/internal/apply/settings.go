@@ -92,7 +92,6 @@ func (d *desiredSettings) addPolicy(at place, args []string) error {
 	if err != nil {
 		return err
 	}
-	p = p.WithDefaults()
 	return declare(d.policies, p.Pattern, setting[fsm.Policy]{p, p.String(), at})
 }
 
@@ -193,7 +192,7 @@ func (p *applyPlan) policies(desired map[string]setting[fsm.Policy]) (ops []fsm.
 		}
 	}
 	for _, pattern := range slices.Sorted(maps.Keys(desired)) {
-		if want := desired[pattern].value; want != current[pattern] {
+		if want := desired[pattern].value.StoredAt(p.all.Version); want != current[pattern] {
 			ops = append(ops, fsm.SetPolicy{Policy: want})
 		}
 	}

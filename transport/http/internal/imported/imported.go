@@ -14,15 +14,13 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
-
-	"al.essio.dev/pkg/shellescape"
 
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/advice"
 )
 
 // Keeper judges the imported subscriptions for one request, and resolves each name once. It is not safe for concurrent use.
@@ -197,7 +195,7 @@ const maxNamed = 10
 func (k *Keeper) refusal(doubtful []subscriber) error {
 	text := fmt.Sprintf("this would remove %s that may be entitled to stay; nothing was changed", api.Plural(len(doubtful), "imported subscription"))
 	for _, s := range doubtful[:min(len(doubtful), maxNamed)] {
-		remove := unsubscribeCommand(s.topic, s.proxy.Identity.String())
+		remove := advice.Unsubscribe(s.topic, s.subscription.Identity)
 		if addresses, complete := k.addresses(s.proxy); complete {
 			text += fmt.Sprintf(". floe cannot tell the certificate of %.200q: grant its address %s, or run %s", s.proxy.String(), addresses[0], remove)
 		} else {
@@ -205,12 +203,4 @@ func (k *Keeper) refusal(doubtful []subscriber) error {
 		}
 	}
 	return &api.Error{Kind: api.InUse, Message: text}
-}
-
-func unsubscribeCommand(topic, identity string) string {
-	args := []string{topic, identity}
-	if strings.HasPrefix(topic, "-") || strings.HasPrefix(identity, "-") {
-		args = []string{"--", topic, identity}
-	}
-	return "floe unsubscribe " + shellescape.QuoteCommand(args)
 }

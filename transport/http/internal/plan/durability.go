@@ -24,12 +24,25 @@ func (t Transition) mayHaveDurableEvents(topic string) bool {
 
 // weakens reports whether the new policy may discard a queued durable event of a topic that the old one kept. If durability
 // ends, the old Keep and Retry still apply to those events. Neither discards the events of a queue group.
-func weakens(topic *topics.Topic, old, next fsm.Policy) bool {
+func (t Transition) weakens(topic *topics.Topic, old, next fsm.Policy) bool {
 	expiresSooner := next.MaxAge > 0 && (old.MaxAge == 0 || next.MaxAge < old.MaxAge)
+	if expiresSooner || !next.Durable {
+		return expiresSooner
+	}
+
+	isUUID := func(s topics.Subscription) bool { return s.Identity.IsUUID() }
+	isNamed := func(s topics.Subscription) bool { return s.Group == "" && !isUUID(s) }
+	hasUUID := slices.ContainsFunc(topic.Subscriptions, isUUID)
+	hasNamed := slices.ContainsFunc(topic.Subscriptions, isNamed) || hasRemoteLink(topic)
+
 	endsRetry := old.Retry > 0 && next.Retry == 0
-	givesUpSooner := next.Durable && (next.Keep < old.Keep || endsRetry)
-	onlyGroups := len(topic.Groups()) == len(topic.Subscriptions) && !hasRemoteLink(topic)
-	return expiresSooner || givesUpSooner && !onlyGroups
+	shortensGrace := t.After.GraceOf(topic.Name) < t.Before.GraceOf(topic.Name)
+	return hasNamed && (endsRetry || shortensKeep(old, next)) || hasUUID && (endsRetry || shortensGrace)
+}
+
+// shortensKeep reports whether a durable policy keeps links and named subscribers for less time than the old one.
+func shortensKeep(old, next fsm.Policy) bool {
+	return next.Keep > 0 && (old.Unlimited() || next.Keep < old.Keep)
 }
 
 // atRisk counts the queued events of the topics whose policy weakens.
@@ -41,7 +54,7 @@ func (t Transition) atRisk(ctx context.Context) (all []api.Discarded) {
 		}
 		old, next := t.Before.PolicyOf(topic.Name), t.After.PolicyOf(topic.Name)
 		shortensEnded := !old.Durable && next.Durable && t.Before.MayHaveDurableEvents(topic.Name, t.Now+int64(next.Keep))
-		if shortensEnded || weakens(topic, old, next) && t.mayHaveDurableEvents(topic.Name) {
+		if shortensEnded || t.weakens(topic, old, next) && t.mayHaveDurableEvents(topic.Name) {
 			weakened = append(weakened, backlogs{topic, allReceivers})
 		}
 	}
@@ -68,9 +81,13 @@ func (t Transition) policyWarnings() (all []string) {
 	before := byPattern(t.Before.Policies)
 	for _, is := range t.After.Policies {
 		was := before[is.Pattern]
-		if is.Durable && is.Keep < was.Keep {
+		if shortensKeep(was, is) {
 			all = append(all, fmt.Sprintf("this shortens --keep from %s to %s for %s; a subscriber that is absent for longer is "+
-				"removed with its events", fsm.DurationText(was.Keep), fsm.DurationText(is.Keep), is.Pattern))
+				"removed", was.KeepText(), is.KeepText(), is.Pattern))
+		}
+		if is.Unlimited() && is.Grace() < was.Grace() {
+			all = append(all, fmt.Sprintf("this ends --keep %s for %s; a subscriber whose identity is a UUID, or whose certificate "+
+				"has expired, is now removed after %s", was.KeepText(), is.Pattern, fsm.DurationText(is.Grace())))
 		}
 		if is.Retry == 0 && was.Retry > 0 {
 			all = append(all, "this ends --retry for "+is.Pattern+"; an event is now dropped if an Ice subscriber throws an exception, "+

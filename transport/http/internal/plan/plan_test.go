@@ -358,3 +358,29 @@ func TestBacklogIsSetAsideOnlyIfDurableUnnamedAndAllNodesCan(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAShorterTimeForItsReceiversPutsABacklogAtRisk(t *testing.T) {
+	const uuid = "7c9e6679-7425-40de-944b-e07fc1f90ae7"
+	policy := func(keep time.Duration) fsm.Op {
+		return fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Keep: keep}}
+	}
+	for _, c := range []struct {
+		subscriber string
+		was, is    time.Duration
+		atRisk     bool
+		warning    string
+	}{
+		{subscriber: "billing", was: time.Hour, warning: "[]"},
+		{subscriber: uuid, was: time.Hour, warning: "[]"},
+		{subscriber: "billing", was: 2 * time.Hour, warning: "ends --keep 2h"},
+		{subscriber: uuid, was: 2 * time.Hour, atRisk: true, warning: "is now removed after 1h"},
+		{subscriber: "billing", is: 2 * time.Hour, atRisk: true, warning: "from unlimited to 2h"},
+		{subscriber: uuid, is: 2 * time.Hour, warning: "from unlimited to 2h"},
+	} {
+		before := stateOf(t, fsm.CreateTopic{Name: "a"}, subscribe("a", c.subscriber), policy(c.was))
+		p := transition(before, after(t, before, policy(c.is))).Plan(t.Context())
+		if p.NeedsConsent() != c.atRisk || !strings.Contains(fmt.Sprint(p.Warnings), c.warning) {
+			t.Errorf("%+v: %+v", c, p)
+		}
+	}
+}

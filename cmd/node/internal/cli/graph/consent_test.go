@@ -17,7 +17,7 @@ func TestDiffChangesNothing(t *testing.T) {
 	floe(0, script, "apply", "-")
 	for command, want := range map[string]string{
 		"destroy A": "- A to B\n- B to A\n- topic A\n", "unlink A B": "- A to B\n",
-		"policy remove B": "- policy B --max-age 1h\n", "policy set A --durable": "+ policy A --durable --keep 1h\n",
+		"policy remove B": "- policy B --max-age 1h\n", "policy set A --durable": "+ policy A --durable\n",
 	} {
 		args := strings.Fields(command + " --diff")
 		if out, _ := floe(0, "", args...); out != want {
@@ -82,7 +82,7 @@ func TestUndoKeepsTheGrantOfALaterToken(t *testing.T) {
 		t.Error(errs)
 	}
 	undo := regexp.MustCompile(`\S+\.undo`).FindString(note)
-	if out, _ := floe(0, "", "apply", undo, "--allow-widening", "--token-file", root); out != "- access grant token:early\n+ policy set A --durable --keep 1h\n" {
+	if out, _ := floe(0, "", "apply", undo, "--allow-widening", "--token-file", root); out != "- access grant token:early\n+ policy set A --durable\n" {
 		t.Errorf("the undo printed %q", out)
 	}
 }

@@ -1,7 +1,6 @@
 package graph
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -38,12 +37,17 @@ is down, and are lost with its disk. Without --retry, an event is dropped if an 
 subscriber throws an exception, and repeated without end if a group's workers fail
 on it. Settings that are not given return to their defaults.
 
+Without --keep, links and named subscribers stay until you remove them. A
+subscriber whose identity is a UUID cannot return, and is kept for an hour.
+
 With --receipts, floe answers each NATS request to these topics itself, so
 js.Publish works, and no subscriber can reply.`,
 			Flags: func(f *pflag.FlagSet) {
 				command.AddPlanFlags(f)
 				f.Bool("durable", false, "deliver acknowledged events at least once")
-				f.Var(flagvalue.Duration(fsm.DefaultKeep), "keep", "with --durable, keep an unreachable subscriber for this long")
+				untilRemoved := flagvalue.Duration(0)
+				untilRemoved.Text = ""
+				f.Var(untilRemoved, "keep", "with --durable, remove a subscriber that is unreachable for this long")
 				never := flagvalue.Duration(0)
 				never.Text = ""
 				f.Var(never, "retry", "with --durable, repeat an event that a subscriber fails on for this long, then set it aside")
@@ -87,9 +91,6 @@ func policyOf(ctx context.Context, s *command.Session, pattern string) (fsm.Poli
 
 // policyDiff returns the lines for a change of a policy. Either may be zero.
 func policyDiff(old, next fsm.Policy) (lines []string) {
-	if next.Durable {
-		next.Keep = cmp.Or(next.Keep, fsm.DefaultKeep)
-	}
 	if old != next && old.Pattern != "" {
 		lines = append(lines, "- policy "+old.String())
 	}
@@ -100,11 +101,8 @@ func policyDiff(old, next fsm.Policy) (lines []string) {
 }
 
 func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) error {
-	p := fsm.Policy{Pattern: c.Args[0], Durable: c.Bool("durable"), MaxAge: c.Duration("max-age"), Retry: c.Duration("retry"),
-		Receipts: c.Bool("receipts")}
-	if c.Flags.Changed("keep") {
-		p.Keep = c.Duration("keep")
-	}
+	p := fsm.Policy{Pattern: c.Args[0], Durable: c.Bool("durable"), Keep: c.Duration("keep"), MaxAge: c.Duration("max-age"),
+		Retry: c.Duration("retry"), Receipts: c.Bool("receipts")}
 	if err := p.Check(); err != nil {
 		return command.Usagef("%v", err)
 	}
@@ -120,11 +118,28 @@ func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) erro
 		set, err = to.SetPolicy(ctx, http.PolicyToAPI(p))
 		return err
 	}
-	if err := s.RunFlow(c, s.RequestFlow(c, request, policyDiff(old, p)...)); err != nil || c.DryRun() {
+	if err := s.RunFlow(c, s.RequestFlow(c, request, policyDiff(old, previewPolicy(ctx, s, c, p))...)); err != nil || c.DryRun() {
 		return err
 	}
 	reportPolicy(ctx, s, old, http.PolicyFromAPI(set))
+	if p.Unlimited() && set.KeepSeconds != 0 {
+		console.Fprintf(s.Err, "warning: --keep has a limit until all nodes are upgraded; set the policy again then to lift it\n")
+	}
 	return s.Print(set, func() {})
+}
+
+// previewPolicy returns a policy as the cluster would store it, if the command shows a plan.
+func previewPolicy(ctx context.Context, s *command.Session, c *command.Call, p fsm.Policy) fsm.Policy {
+	showsPlan := c.DryRun() || s.Asks(c)
+	if !showsPlan || !p.Unlimited() {
+		return p
+	}
+
+	status, err := s.Client.Status(ctx)
+	if err != nil {
+		return p // the plan reports any error
+	}
+	return p.StoredAt(status.ClusterVersion)
 }
 
 // reportPolicy describes a change of a policy on stderr. old is zero if the pattern had none.
@@ -181,7 +196,7 @@ func runPolicyList(ctx context.Context, s *command.Session, _ *command.Call) err
 		}
 		w := s.Columns(header)
 		for _, p := range all {
-			console.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d", p.Pattern, yesOrNo(p.Durable), policyTime(p.KeepSeconds),
+			console.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d", p.Pattern, yesOrNo(p.Durable), keepColumn(p),
 				policyTime(p.MaxAgeSeconds), policyTime(p.RetrySeconds), countMatching(topics, p.Pattern))
 			if showsReceipts {
 				console.Fprintf(w, "\t%s", yesOrNo(p.Receipts))
@@ -197,6 +212,13 @@ func yesOrNo(b bool) string {
 		return "yes"
 	}
 	return "no"
+}
+
+func keepColumn(p api.Policy) string {
+	if !p.Durable {
+		return "-"
+	}
+	return http.PolicyFromAPI(p).KeepText()
 }
 
 func policyTime(seconds float64) string {

@@ -62,3 +62,18 @@ func TestCommandsReportWhatWeakensDurability(t *testing.T) {
 		}
 	}
 }
+
+func TestPolicyWithoutKeepIsListedAsUnlimitedAndLiftsAStoredLimit(t *testing.T) {
+	_, address := clitest.StartNode(t)
+	for _, step := range []struct{ flags, want string }{
+		{"--durable --keep 1h", "a yes 1h - - 0"},
+		{"--durable", "a yes unlimited - - 0"},
+		{"--durable=false --max-age 1s", "a no - 1s - 0"},
+	} {
+		clitest.MustRun(t, address, strings.Fields("policy set a "+step.flags)...)
+		list, _ := clitest.MustRun(t, address, "policy", "list")
+		if got := strings.Join(strings.Fields(list), " "); !strings.HasSuffix(got, step.want) {
+			t.Errorf("after %s: got %q, want %q", step.flags, got, step.want)
+		}
+	}
+}

@@ -39,7 +39,7 @@ func TestWideTopicsDescribeAllOrTheNamedOrTheGrantedTopics(t *testing.T) {
 	}
 	const (
 		head   = "TOPIC|SUBSCRIBERS|GROUPS|LINKS|BACKLOG|POLICY"
-		orders = "orders|1 ice|shipping|-|3|--durable --keep 1h" // two events for the subscriber, and one for the group
+		orders = "orders|1 ice|shipping|-|3|--durable" // two events for the subscriber, and one for the group
 	)
 	want := []string{head, "a|-|-|-|0|-", "b|-|-|-|0|-", "c|-|-|-|0|-", "idle|-|-|a, b, c and 1 more|0|-", orders}
 	if diff := cmp.Diff(want, wideTopics(t, address)); diff != "" {

@@ -14,7 +14,7 @@ import (
 // lapses holds since when this process has seen each subscription without a valid certificate, by serial.
 //
 // [fsm.EndSubscriptions] measures the wait for a renewal by the wall clock, which also advances while the cluster is off,
-// and can jump. The times here are monotonic, so that a durable subscriber gets its Keep in running time.
+// and can jump. The times here are monotonic, so that a durable subscriber gets its grace in running time.
 type lapses map[uint64]time.Time
 
 // next returns the lapses of the subscriptions that are lapsed now. It does not modify l.
@@ -51,7 +51,7 @@ func (k *Keeper) spareWaiting(ctx context.Context, v *fsm.View, all certified, s
 		// A CA that is still in the file has only expired. Taking one out of the file is the operator's decision.
 		end.Lost = slices.DeleteFunc(slices.Clone(end.Lost), k.isInCAFile)
 		if expiry, found := lastExpiry(s, end.Lost); found {
-			keep := int64(v.PolicyOf(topic).Keep / time.Second)
+			keep := int64(v.GraceOf(topic) / time.Second)
 			end.Now = min(end.Now, expiry+keep-1)
 		}
 	}
@@ -87,8 +87,8 @@ func (k *Keeper) waiting(ctx context.Context, v *fsm.View, all certified, seen l
 
 // isWaiting reports whether a lapsed subscription may still be renewed after it has waited for that long.
 func isWaiting(v *fsm.View, topic string, s *topics.Subscription, waited time.Duration) bool {
-	if p := v.PolicyOf(topic); p.Durable {
-		return waited < p.Keep
+	if v.PolicyOf(topic).Durable {
+		return waited < v.GraceOf(topic)
 	}
 
 	// A backlog stays durable after its policy. The state has the end of its Keep by the wall clock, but not the duration.

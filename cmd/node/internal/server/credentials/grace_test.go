@@ -99,6 +99,12 @@ func TestDurableSubscriptionWaitsForKeepOfRunningTime(t *testing.T) {
 			s.setCredentials(s.expiredCredential(week))
 			s.after(fsm.DefaultKeep+testKeep, "withheld")
 		},
+		"has a policy without a limit": func(s *site) {
+			s.do(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "t", Durable: true}})
+			s.setCredentials(s.expiredCredential(week))
+			s.after(fsm.DefaultKeep-time.Second, "withheld")
+			s.after(3*time.Second, "removed")
+		},
 		"has an expired CA": func(s *site) {
 			s.expireCA()
 			s.after(testKeep-time.Second, "withheld")

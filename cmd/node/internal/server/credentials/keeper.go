@@ -4,7 +4,7 @@
 // A subscription belongs to no connection, so each node checks the certificates in its replica. When all of a
 // subscription's certificates have expired or lost their CA, the node withholds its events, which needs no quorum. It
 // then asks the subscriber's ssl endpoint for a renewed certificate, and otherwise proposes the removal. A subscription of a
-// durable topic first waits for a renewal, for its policy's Keep of running time; see lapses.
+// durable topic first waits for a renewal, for [fsm.View.GraceOf] of running time; see lapses.
 //
 // Removal needs proof, so that one node's clock or CA file cannot destroy subscriptions: a certificate must have expired
 // on every node that responds, and a CA must be missing on every member. Start reading at [Keeper.Run].
