@@ -6,8 +6,9 @@ import (
 	"floe/topics/subject"
 )
 
-// endedPolicy records that a pattern has had a durable policy. A node that is down may still hold acknowledged events of
-// its topics, and only the replicated state can tell that to a node that has started since.
+// endedPolicy records that a pattern has had a durable policy. A node of v0.14.0 or older discards the backlog of a removed
+// receiver, and relies on this record to delay such removals. Newer nodes set the backlog aside, so a state of [Version12]
+// has no such records.
 type endedPolicy struct {
 	Pattern string `codec:"p"`
 	// Until is the Command.Time at which the policy ended, plus its Keep.
@@ -17,23 +18,30 @@ type endedPolicy struct {
 	Later uint64 `codec:"l,omitempty"`
 }
 
-// MayHaveDurableEvents reports whether a topic is durable, or was so less than its Keep before now, which is in Unix
-// nanoseconds. Policies that ended below [Version7] do not count.
+// MayHaveDurableEvents reports whether a topic is durable. Below [Version12], it is also true if the topic was so less than
+// its Keep before now, which is in Unix nanoseconds.
 func (v *View) MayHaveDurableEvents(topic string, now int64) bool {
-	return v.MayHaveDurableBacklog(topic, 0, now)
+	applies := func(e endedPolicy) bool { return now < e.Until && e.matches(topic) }
+	return v.PolicyOf(topic).Durable || slices.ContainsFunc(v.ended, applies)
 }
 
-// MayHaveDurableBacklog is [View.MayHaveDurableEvents] for the subscription or link with that serial.
-func (v *View) MayHaveDurableBacklog(topic string, serial uint64, now int64) bool {
-	name := subject.Append(nil, topic)
-	applies := func(e endedPolicy) bool {
-		return now < e.Until && (e.Later == 0 || serial < e.Later) && subject.Matches(e.Pattern, name)
-	}
-	return v.PolicyOf(topic).Durable || slices.ContainsFunc(v.ended, applies)
+// EndedPolicyProtects reports whether the removal of a subscription or link could make an older node discard events that
+// were acknowledged under a policy which has ended. It ignores Until, because the wall clock proves no running time. The
+// protection ends with the upgrade to [Version12].
+func (v *View) EndedPolicyProtects(topic string, serial uint64) bool {
+	applies := func(e endedPolicy) bool { return (e.Later == 0 || serial < e.Later) && e.matches(topic) }
+	return slices.ContainsFunc(v.ended, applies)
+}
+
+func (e endedPolicy) matches(topic string) bool {
+	return subject.Matches(e.Pattern, subject.Append(nil, topic))
 }
 
 // endedAfter returns the ended policies after a command with the time now has changed before into after.
 func endedAfter(before, after *View, now int64) []endedPolicy {
+	if after.Version >= Version12 {
+		return nil
+	}
 	if before.Version < Version7 || slices.Equal(before.Policies, after.Policies) {
 		return before.ended
 	}

@@ -80,8 +80,23 @@ func TestEndedPolicyCoversLaterReceiversOnlyBelowVersion8(t *testing.T) {
 		for _, name := range []string{"first", "second"} {
 			n.must(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}, subscribeAs(name, "a"), fsm.DropPolicy{Pattern: "a"})
 			v := n.View()
-			wantEqual(t, name, v.MayHaveDurableBacklog("a", v.Graph.Serial(), 0), true)
-			wantEqual(t, "the next", v.MayHaveDurableBacklog("a", v.Graph.Serial()+1, 0), version == fsm.Version7)
+			wantEqual(t, name, v.EndedPolicyProtects("a", v.Graph.Serial()), true)
+			wantEqual(t, "the next", v.EndedPolicyProtects("a", v.Graph.Serial()+1), version == fsm.Version7)
 		}
 	}
+}
+
+func TestVersion12HasNoRecordOfEndedPolicies(t *testing.T) {
+	n := nodeAt(fsm.Version11)
+	n.mustAll(t, fsm.CreateTopic{Name: "a"}, subscribeAs("s", "a"), setPolicy("a", true, 0, 0), fsm.DropPolicy{Pattern: "a"})
+	serial := n.View().Graph.Serial()
+	wantEqual(t, "at version 11", restored(t, snapshotOf(t, n.State)).View().EndedPolicyProtects("a", serial), true)
+
+	digest := n.View().Digest()
+	n.must(t, fsm.RaiseVersion{Version: fsm.Version12})
+	wantEqual(t, "after the upgrade", n.View().EndedPolicyProtects("a", serial), false)
+	wantEqual(t, "the digest", n.View().Digest(), digest)
+
+	n.mustAll(t, setPolicy("a", true, time.Hour, 0), fsm.DropPolicy{Pattern: "a"})
+	wantEqual(t, "at version 12", n.View().EndedPolicyProtects("a", serial), false)
 }

@@ -75,7 +75,7 @@ const (
 	//   - the peer call icestorm.replicas, by which IceStorm replicas compare their lists
 	//   - [Command.Author], and the same author in the header of peer calls
 	//   - revocations by name, the issue time of a subscription's certificate, and tokens that replace an expired one
-	//   - the record of which receivers an ended policy has covered ([View.MayHaveDurableBacklog])
+	//   - the record of which receivers an ended policy has covered ([View.EndedPolicyProtects])
 	Version8 = 8
 
 	// Version9 is the cluster version of release v0.8.0. It adds:
@@ -99,6 +99,7 @@ const (
 	//   - the mark of a worker's error in the answers between nodes; older nodes read it as a Nak, so it is used before the
 	//     cluster has this version
 	//   - durable policies without a limit ([Policy.Unlimited])
+	//   - the end of the record of ended policies; the peer call backlog.outlasting tells of their backlogs instead
 	Version12 = 12
 
 	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.

@@ -44,7 +44,7 @@ type View struct {
 	Access AccessIndexes
 	// Policies are the delivery policies, sorted by pattern.
 	Policies []Policy
-	// ended needs [Version7]; see MayHaveDurableEvents.
+	// ended needs [Version7], and is empty from [Version12] on.
 	ended []endedPolicy
 	// History lists the recent changes.
 	History History

@@ -248,17 +248,8 @@ func (m *failures) countAgain(s situation) action {
 }
 
 // propose checks a verdict just before the reaper proposes it, and reports whether to do so.
-//
-// A removal discards the receiver's backlogs on all nodes. Until the Keep of an ended policy has passed, it is therefore left
-// to the nodes on which the receiver is still durable. covered is set during that time.
-func (m *failures) propose(covered bool, s situation) (bool, action) {
-	leftToOthers := covered && !s.durable
-	switch {
-	case m.verdictIsFinal(s):
-		return !leftToOthers, action{}
-	case leftToOthers:
-		return false, m.acquit(s)
-	case !m.counts(s):
+func (m *failures) propose(s situation) (bool, action) {
+	if !m.verdictIsFinal(s) && !m.counts(s) {
 		return false, m.startOver(s)
 	}
 	return m.state == condemned, action{}

@@ -51,10 +51,10 @@ func TestOnlyAHardFailureEndsABackoffAndAnUncommittedVerdictIsForgotten(t *testi
 		}
 	}
 	s.now, s.present = atSecond(9), atSecond(5)
-	if stands, a := m.propose(false, s); stands || a.verb != backOff || m.verdict != nil || m.counting != s.now {
+	if stands, a := m.propose(s); stands || a.verb != backOff || m.verdict != nil || m.counting != s.now {
 		t.Errorf("%v, %+v, %+v", stands, a, m)
 	}
-	if stands, _ := m.propose(false, s); stands {
+	if stands, _ := m.propose(s); stands {
 		t.Error("a receiver without a verdict is removed")
 	}
 }

@@ -52,9 +52,6 @@ type Config struct {
 	Opener  Opener
 	// Confirm gets a second opinion before an unreachable receiver is removed. If it is nil, this node decides alone.
 	Confirm Confirm
-	// DurableElsewhere returns those of the serials for which another member has a durable backlog, and whether all members
-	// have responded. It is asked before the removal of a receiver whose durable policy has ended. It may be nil.
-	DurableElsewhere func(ctx context.Context, serials []uint64) (held []uint64, complete bool)
 	// Node is the id of this node. It needs no second opinion while it is the only voter.
 	Node string
 	// Presence discards what this node observed before a cut or a pause. It may be nil.

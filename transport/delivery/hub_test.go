@@ -31,9 +31,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(virtual.TempInMemory{M: m}) 
 // fakeGroup adds shorthands for changes of the topic graph. They ignore errors, such as a repeated subscription.
 type fakeGroup struct{ *fakecluster.Cluster }
 
-func newGroup() *fakeGroup {
+func newGroup() *fakeGroup { return newGroupAt(fsm.ProgramVersion) }
+
+func newGroupAt(version uint32) *fakeGroup {
 	g := &fakeGroup{fakecluster.New(fsm.New(fsm.Config{}))}
-	g.Commit(fsm.Init{ClusterID: "test", Instance: "IceStorm", Version: fsm.ProgramVersion})
+	g.Commit(fsm.Init{ClusterID: "test", Instance: "IceStorm", Version: version})
 	return g
 }
 

@@ -145,7 +145,11 @@ func TestOverrunRemovesItsSubscriberOnceThereIsAQuorum(t *testing.T) {
 
 // startAbsent returns a hub with one event for a durable subscriber that is down, and is kept for 25 s.
 func startAbsent(t *testing.T, c Config, maxAge time.Duration) (*Hub, *fakeGroup, *fakeOpener) {
-	g, o := newGroup(), newOpener()
+	return startAbsentIn(t, newGroup(), c, maxAge)
+}
+
+func startAbsentIn(t *testing.T, g *fakeGroup, c Config, maxAge time.Duration) (*Hub, *fakeGroup, *fakeOpener) {
+	o := newOpener()
 	g.create("a")
 	g.subscribe("a", "s")
 	g.setPolicy(fsm.Policy{Durable: true, Keep: 25 * time.Second, MaxAge: maxAge})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/topics"
 	"floe/transport/delivery/internal/backlog"
 )
 
@@ -167,6 +168,21 @@ func (r *Receiver) endDurable() bool {
 	r.setAlarm(true)
 	time.AfterFunc(0, r.wakeIfQueued) // the sender must not be called under the hub's lock
 	return true
+}
+
+// Outlasting returns the topics that still have a durable backlog on this node, although their policy has ended.
+func (h *Hub) Outlasting() (ids []topics.ID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for t := range h.open {
+		for _, r := range t.receivers {
+			if r.durableUntil != 0 {
+				ids = append(ids, t.id)
+				break
+			}
+		}
+	}
+	return ids
 }
 
 // releaseUnstored lets the events in memory follow once the stored ones are delivered, if the spool is off. They would

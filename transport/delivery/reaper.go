@@ -106,10 +106,9 @@ func (p *reaper) take(set *map[*Receiver]Failure, added wake.Signal) map[*Receiv
 // propose proposes the removal of the receivers whose verdicts still stand.
 func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	since := p.hub.config.Presence.Since()
-	covered := p.hub.coveredByPolicy(ctx, confirmed)
 	var op fsm.Reap
 	for r, f := range confirmed {
-		if v, stands := r.verdict(f, since, covered[r.serial]); stands {
+		if v, stands := r.verdict(f, since); stands {
 			op.Verdicts = append(op.Verdicts, v)
 			continue
 		}
@@ -138,19 +137,25 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	}
 }
 
-// verdict returns the receiver's removal, if that is still due when only the failures from since on count. covered is
-// as for [failures.propose].
-func (r *Receiver) verdict(f Failure, since time.Time, covered bool) (v fsm.Verdict, stands bool) {
+// verdict returns the receiver's removal, if that is still due when only the failures from since on count.
+func (r *Receiver) verdict(f Failure, since time.Time) (v fsm.Verdict, stands bool) {
+	protected := r.canBeDurable() && r.hub.cluster.View().EndedPolicyProtects(r.name, r.serial)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.situation()
 	s.present = since
-	stands, a := r.failures.propose(covered, s)
-	r.act(a)
-	if covered && !s.durable {
-		r.hub.budget.health.warn("failing receiver is not removed, because another node may have durable events for it",
+	if protected && !s.durable { // left to the nodes that still have a durable backlog for it
+		r.hub.budget.health.warn("failing receiver is not removed until all nodes are upgraded, because one may have durable events for it",
 			"topic", r.name, "receiver", r.label())
+		if !r.failures.verdictIsFinal(s) {
+			r.act(r.failures.acquit(s))
+		}
+		return v, false
 	}
+
+	stands, a := r.failures.propose(s)
+	r.act(a)
 	return fsm.Verdict{Topic: r.topic, Identity: r.id, Serial: r.serial, TakenOver: r.takenOver, Reason: reasonText(f)}, stands
 }
 

@@ -99,28 +99,6 @@ func (h *Hub) DurableBacklog() (events, bytes int) {
 	return events, bytes
 }
 
-// DurableSerials returns those of the serials whose receivers have a durable backlog on this node, resumed or not.
-// Other nodes request that before they remove a receiver.
-func (h *Hub) DurableSerials(serials []uint64) []uint64 {
-	held := map[uint64]bool{}
-	h.mu.Lock() // a backlog that is being resumed is in neither place
-	for _, s := range h.budget.savedBacklogs() {
-		if s.Durable && s.events() > 0 {
-			held[s.Serial] = true
-		}
-	}
-	h.mu.Unlock()
-	for _, r := range h.receivers() {
-		if !r.Durable() {
-			continue
-		}
-		if events, _ := r.unsent(); events > 0 {
-			held[r.serial] = true
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(serials), func(serial uint64) bool { return !held[serial] })
-}
-
 // sourceGroup identifies the receivers that share a log.
 type sourceGroup struct {
 	cluster string

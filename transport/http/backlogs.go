@@ -15,6 +15,9 @@ type Backlogs interface {
 	// Queued counts the events of a topic's subscription or link with the given serial, or of all if that is 0. It
 	// returns nil if none are known.
 	Queued(ctx context.Context, t *topics.Topic, serial uint64) *api.Discarded
+	// Outlasting returns the topics whose durable policy has ended, and that still have a durable backlog on a node that
+	// responds.
+	Outlasting(ctx context.Context) map[topics.ID]bool
 	// Handover returns the latest report of a current or former member.
 	Handover(ctx context.Context, node string) api.Handover
 	// CheckLeave returns an error if this node has durable events that no member could take.

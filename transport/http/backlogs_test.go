@@ -18,6 +18,8 @@ type serialBacklogs struct{ stranded error }
 
 func (b serialBacklogs) CheckLeave(context.Context) error { return b.stranded }
 
+func (serialBacklogs) Outlasting(context.Context) map[topics.ID]bool { return nil }
+
 func (serialBacklogs) Queued(_ context.Context, t *topics.Topic, serial uint64) *api.Discarded {
 	return &api.Discarded{Topic: t.Name, Events: 100 + int(serial)}
 }

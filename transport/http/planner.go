@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"floe/fsm"
@@ -40,6 +41,7 @@ func (p *planner) transition(ctx context.Context, before, after *fsm.View) plan.
 	t := plan.Transition{Before: before, After: after, Viewer: permissionsIn(ctx), TLS: p.tls, Certificates: p.census(ctx, before).holders}
 	t.Now = time.Now().UnixNano()
 	t.Queued = func(topic *topics.Topic, serial uint64) *api.Discarded { return p.backlogs.Queued(ctx, topic, serial) }
+	t.Outlasting = sync.OnceValue(func() map[topics.ID]bool { return p.backlogs.Outlasting(ctx) })
 	if !p.noContact {
 		t.Ordinary = func(to topics.Remote) bool { return p.clusters.Ordinary(ctx, to) }
 	}

@@ -327,6 +327,9 @@ func tryStateFields(t *testing.T) (words map[string][]string, containers map[str
 
 	words = map[string][]string{}
 	for name, value := range fieldValues(v) {
+		if strings.HasPrefix(name, "endedPolicy.") {
+			continue // only older cluster versions have such records; package fsm tests them
+		}
 		if value == "" {
 			t.Errorf("%s has no value; add the command that sets it to stateCommands", name)
 		}

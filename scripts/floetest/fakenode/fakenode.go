@@ -166,6 +166,7 @@ func (idle) Disconnect(context.Context, string, *access.Permissions) (api.Client
 
 func (idle) Apps(context.Context) []api.App                               { return nil }
 func (idle) Queued(context.Context, *topics.Topic, uint64) *api.Discarded { return nil }
+func (idle) Outlasting(context.Context) map[topics.ID]bool                { return nil }
 func (idle) CheckLeave(context.Context) error                             { return nil }
 
 func (idle) Handover(_ context.Context, node string) api.Handover {

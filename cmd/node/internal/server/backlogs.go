@@ -19,7 +19,8 @@ func (n *Node) makeHandover() error {
 		NoSpool: n.options.SpoolBytes == 0, NoState: n.cluster.Identity().ClusterID == "", Log: n.log.Named("delivery"),
 		OrderFile: filepath.Join(n.options.DataDir, "handover.json"), IsReplica: IsReplica,
 	})
-	n.counter = &discard.Counter{Peers: n.cluster, Others: n.others, Local: n.hub.Queued, HadBacklog: n.handover.HadBacklog}
+	n.counter = &discard.Counter{Peers: n.cluster, Others: n.others, Local: n.hub.Queued, LocalOutlasting: n.hub.Outlasting,
+		HadBacklog: n.handover.HadBacklog}
 	n.counter.Serve()
 	n.room = roomsurvey.New(n.cluster, reportMethod)
 	return nil
@@ -45,6 +46,12 @@ func (f backlogsAPI) Queued(ctx context.Context, t *topics.Topic, serial uint64)
 	ctx, cancel := countingTime(ctx)
 	defer cancel()
 	return f.counter.Queued(ctx, t, serial)
+}
+
+func (f backlogsAPI) Outlasting(ctx context.Context) map[topics.ID]bool {
+	ctx, cancel := countingTime(ctx)
+	defer cancel()
+	return f.counter.Outlasting(ctx)
 }
 
 func (f backlogsAPI) Handover(ctx context.Context, node string) api.Handover {

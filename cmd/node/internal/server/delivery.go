@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"floe/cluster/wake"
-	"floe/cmd/node/internal/server/handover"
 	"floe/cmd/node/internal/server/peercall"
 	"floe/topics"
 	"floe/transport/delivery"
@@ -62,9 +61,6 @@ func (n *Node) makeDelivery() error {
 		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
 		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout,
 		StrictCost: o.IceService.Version.StrictCost,
-		DurableElsewhere: func(ctx context.Context, serials []uint64) ([]uint64, bool) {
-			return handover.DurableElsewhere(ctx, n.cluster, serials)
-		},
 	})
 	n.bridge.deliver, n.bridge.limit = n.hub.DeliverMessage, o.MessageSizeMax
 	livenessMethod.Serve(n.cluster, n.liveness)

@@ -77,7 +77,9 @@ func (n *Node) surveySubscriber(ctx context.Context, topic topics.ID, s *topics.
 func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.Subscription, sameProxy bool) bool {
 	v := n.cluster.View()
 	survey := func(within time.Duration) delivery.Liveness { return n.surveySubscriber(ctx, topic, s, within) }
-	if t := v.Graph.ByID(topic); t == nil || !v.MayHaveDurableEvents(t.Name, time.Now().UnixNano()) {
+	t := v.Graph.ByID(topic)
+	durable := t != nil && (v.MayHaveDurableEvents(t.Name, time.Now().UnixNano()) || n.counter.Outlasting(ctx)[topic])
+	if !durable {
 		l := survey(math.MaxInt64) // a durable backlog can outlast its policy
 		hasRestarted := sameProxy && l.Failed
 		return l.Failing || hasRestarted

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"floe/cmd/node/internal/server/credentials"
-	"floe/cmd/node/internal/server/handover"
 	"floe/transport/certs"
 	"floe/transport/federation"
 	"floe/transport/http/api"
@@ -118,18 +117,9 @@ func (n *Node) watchRevocations() {
 func (n *Node) makeKeeper() error {
 	own := n.peerCertificate()
 	n.keeper = &credentials.Keeper{Cluster: n.cluster, Node: n.tls, Ice: n.iceTLS, Own: own, Withhold: n.hub.Withhold,
-		Backlogged: n.backlogged, Presence: n.presence, Dial: new(resolve.Dialer).DialContext, Log: n.log.Named("access")}
+		Presence: n.presence, Dial: new(resolve.Dialer).DialContext, Log: n.log.Named("access")}
 	n.keeper.Serve()
 	return nil
-}
-
-// backlogged implements credentials.Keeper.Backlogged.
-func (n *Node) backlogged(ctx context.Context, serials []uint64) []uint64 {
-	elsewhere, complete := handover.DurableElsewhere(ctx, n.cluster, serials)
-	if !complete {
-		return serials
-	}
-	return append(elsewhere, n.hub.DurableSerials(serials)...)
 }
 
 // principalsAPI implements http.Principals.

@@ -191,6 +191,8 @@ func TestReviewedRoutesAreNotLoadedOverAConcurrentChange(t *testing.T) {
 // tenQueued reports ten events for each receiver, and a hundred for each topic.
 type tenQueued struct{ floehttp.Backlogs }
 
+func (tenQueued) Outlasting(context.Context) map[topics.ID]bool { return nil }
+
 func (tenQueued) Queued(_ context.Context, t *topics.Topic, serial uint64) *api.Discarded {
 	if serial == 0 {
 		return &api.Discarded{Topic: t.Name, Events: 100}

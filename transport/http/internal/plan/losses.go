@@ -100,9 +100,10 @@ func (t Transition) count(ctx context.Context, b backlogs) *api.Discarded {
 	if len(b.serials) > 1 && ctx.Err() == nil && t.Queued(b.topic, 0) == nil {
 		return nil // one call has settled all
 	}
-	sum := api.Discarded{Topic: b.topic.Name, Durable: t.mayHaveDurableEvents(b.topic.Name)}
+	sum := api.Discarded{Topic: b.topic.Name}
 	for _, serial := range b.serials {
 		if ctx.Err() != nil {
+			sum.Durable = t.mayHaveDurableEvents(b.topic)
 			if sum.Durable || sum.Events > 0 { // a lack of time must not pass for an empty backlog
 				sum.Uncounted = t.nodes()
 				return &sum
@@ -117,6 +118,7 @@ func (t Transition) count(ctx context.Context, b backlogs) *api.Discarded {
 	if sum.Events+len(sum.Uncounted) == 0 {
 		return nil
 	}
+	sum.Durable = t.mayHaveDurableEvents(b.topic)
 	slices.Sort(sum.Uncounted)
 	sum.Uncounted = slices.Compact(sum.Uncounted)
 	return &sum

@@ -38,6 +38,8 @@ type Transition struct {
 	Certificates func() map[string]fsm.Role
 	// Queued counts the events of a topic's receiver with that serial, or of all if that is 0. It returns nil for none.
 	Queued func(t *topics.Topic, serial uint64) *api.Discarded
+	// Outlasting returns the topics whose durable backlogs have outlasted their policy.
+	Outlasting func() map[topics.ID]bool
 	// Ordinary reports whether a topic of another cluster is known not to be durable.
 	Ordinary func(topics.Remote) bool
 }

@@ -8,6 +8,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/fakecluster"
+	"floe/topics"
 	"floe/topics/subject"
 	"floe/transport/http/api"
 )
@@ -69,7 +70,22 @@ func TestPlanOfOneTopicsPolicyAllocatesTheSameInALargerGraph(t *testing.T) {
 	}
 }
 
-func TestBacklogOfARemovedPolicyNeedsConsentUntilItsKeepEnds(t *testing.T) {
+func TestBacklogThatOutlastsItsPolicyNeedsConsent(t *testing.T) {
+	before := stateOf(t, fsm.CreateTopic{Name: "a"}, subscribe("a", "s"))
+	for _, op := range []fsm.Op{fsm.DestroyTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: time.Second}}} {
+		for _, outlasts := range []bool{true, false} {
+			change := transition(before, after(t, before, op))
+			change.Outlasting = func() map[topics.ID]bool { return map[topics.ID]bool{before.Graph.ID("a"): outlasts} }
+			if p := change.Plan(t.Context()); p.NeedsConsent() != outlasts {
+				t.Errorf("%+v, with a durable backlog %t: %+v", op, outlasts, p)
+			}
+		}
+	}
+}
+
+func TestBelowVersion12ARemovedPolicyNeedsConsentUntilItsKeepEnds(t *testing.T) {
+	initial := initial
+	initial.Version = fsm.Version11
 	g := fakecluster.New(fsm.New(fsm.Config{}))
 	for _, op := range []fsm.Op{initial, fsm.CreateTopic{Name: "a"}, subscribe("a", "s"), durable("a"), fsm.DropPolicy{Pattern: "a"}} {
 		if _, err := g.Commit(op); err != nil {

@@ -1,9 +1,6 @@
 package credentials
 
 import (
-	"context"
-	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -41,10 +38,11 @@ func (l lapses) waited(s *topics.Subscription, presentSince time.Time) time.Dura
 
 // spareWaiting returns end, changed so that no time makes it remove a subscription that still waits for a renewal. The
 // op cannot name subscriptions, so other expired ones may stay as well. Their events are withheld.
-func (k *Keeper) spareWaiting(ctx context.Context, v *fsm.View, all certified, seen lapses, end fsm.EndSubscriptions) fsm.EndSubscriptions {
-	for _, s := range k.waiting(ctx, v, all, seen, end) {
+func (k *Keeper) spareWaiting(v *fsm.View, all certified, seen lapses, end fsm.EndSubscriptions) fsm.EndSubscriptions {
+	presentSince := k.Presence.Since()
+	for _, s := range all.lapsed(end) {
 		topic := all.topicOf[s]
-		if !end.Ends(v, topic, s) {
+		if !end.Ends(v, topic, s) || !isWaiting(v, topic, s, seen.waited(s, presentSince)) {
 			continue
 		}
 
@@ -58,42 +56,12 @@ func (k *Keeper) spareWaiting(ctx context.Context, v *fsm.View, all certified, s
 	return end
 }
 
-// waiting returns the subscriptions that end would remove too early. After its policy has ended, a subscription waits only
-// for the sake of its backlog.
-func (k *Keeper) waiting(ctx context.Context, v *fsm.View, all certified, seen lapses, end fsm.EndSubscriptions) (waiting []*topics.Subscription) {
-	presentSince := k.Presence.Since()
-	formerlyDurable := map[uint64]*topics.Subscription{}
-	for _, s := range all.lapsed(end) {
-		topic := all.topicOf[s]
-		switch {
-		case !end.Ends(v, topic, s) || !isWaiting(v, topic, s, seen.waited(s, presentSince)):
-		case v.PolicyOf(topic).Durable:
-			waiting = append(waiting, s)
-		default:
-			formerlyDurable[s.Serial] = s
-		}
-	}
-	if len(formerlyDurable) == 0 {
-		return waiting
-	}
-
-	for _, serial := range k.Backlogged(ctx, slices.Sorted(maps.Keys(formerlyDurable))) {
-		if s := formerlyDurable[serial]; s != nil {
-			waiting = append(waiting, s)
-		}
-	}
-	return waiting
-}
-
 // isWaiting reports whether a lapsed subscription may still be renewed after it has waited for that long.
 func isWaiting(v *fsm.View, topic string, s *topics.Subscription, waited time.Duration) bool {
 	if v.PolicyOf(topic).Durable {
 		return waited < v.GraceOf(topic)
 	}
-
-	// A backlog stays durable after its policy. The state has the end of its Keep by the wall clock, but not the duration.
-	wasDurable := v.MayHaveDurableBacklog(topic, s.Serial, math.MinInt64)
-	return v.MayHaveDurableBacklog(topic, s.Serial, time.Now().UnixNano()) || (wasDurable && waited < fsm.DefaultKeep)
+	return v.EndedPolicyProtects(topic, s.Serial)
 }
 
 func (k *Keeper) isInCAFile(authority string) bool { return !k.Ice.TrustedUntil(authority).IsZero() }

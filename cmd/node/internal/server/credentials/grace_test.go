@@ -1,7 +1,6 @@
 package credentials
 
 import (
-	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -21,7 +20,10 @@ const (
 
 // startDurableSite returns a site whose topic is durable. Its subscriber is cert:d, of which no node has seen a certificate.
 func startDurableSite(t *testing.T, changes ...func(*node, *Keeper)) *site {
-	s := startSite(t, changes...)
+	return startSite(t, changes...).makeDurable()
+}
+
+func (s *site) makeDurable() *site {
 	s.do(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "t", Durable: true, Keep: testKeep}})
 
 	sub := s.View().Graph.Topic("t").Subscriptions[0]
@@ -88,17 +90,6 @@ func TestDurableSubscriptionWaitsForKeepOfRunningTime(t *testing.T) {
 				s.after(testKeep-time.Second, "withheld")
 			}
 		},
-		"had a policy that ended long ago by the wall clock": func(s *site) {
-			s.CommitAt(time.Now().Add(-week), fsm.DropPolicy{Pattern: "t"})
-			s.setCredentials(s.expiredCredential(week))
-			s.after(testKeep, "withheld")
-			s.after(fsm.DefaultKeep-testKeep+time.Second, "removed")
-		},
-		"had a policy whose Keep has yet to end": func(s *site) {
-			s.CommitAt(time.Now().Add(week), fsm.DropPolicy{Pattern: "t"})
-			s.setCredentials(s.expiredCredential(week))
-			s.after(fsm.DefaultKeep+testKeep, "withheld")
-		},
 		"has a policy without a limit": func(s *site) {
 			s.do(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "t", Durable: true}})
 			s.setCredentials(s.expiredCredential(week))
@@ -159,13 +150,14 @@ func TestWaitingSubscriptionOutlastsTheRemovalOfOthers(t *testing.T) {
 	})
 }
 
-func TestSubscriptionOfAnEndedPolicyWaitsOnlyWithABacklog(t *testing.T) {
+func TestSubscriptionOfAnEndedPolicyWaitsOnlyUntilTheClusterIsUpgraded(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		s := startDurableSite(t, func(_ *node, k *Keeper) {
-			k.Backlogged = func(context.Context, []uint64) []uint64 { return nil }
-		})
-		s.CommitAt(time.Now(), fsm.DropPolicy{Pattern: "t"})
-		s.setCredentials(s.expiredCredential(time.Second))
+		s := startSiteAt(t, fsm.Version11).makeDurable()
+		s.CommitAt(time.Now().Add(-week), fsm.DropPolicy{Pattern: "t"})
+		s.setCredentials(s.expiredCredential(week))
+		s.after(2*testKeep, "withheld")
+
+		s.do(fsm.RaiseVersion{Version: fsm.Version12})
 		s.after(time.Second, "removed")
 	})
 }

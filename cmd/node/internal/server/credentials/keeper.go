@@ -56,8 +56,6 @@ type Keeper struct {
 	Presence *presence.Watch
 	// Withhold stops the events of the subscriptions with these serials, and resumes all others.
 	Withhold func(serials map[uint64]bool)
-	// Backlogged returns those of the serials for which some member may have durable events.
-	Backlogged func(ctx context.Context, serials []uint64) []uint64
 	// Dial connects to a subscriber.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	Log  hclog.Logger
@@ -188,7 +186,7 @@ func (k *Keeper) change(ctx context.Context, all certified, seen lapses, end fsm
 	since := k.Presence.Since()
 	lapsed, holders := all.lapsed(end), k.holders()
 	v := k.Cluster.View()
-	ending := all.endsAny(v, k.spareWaiting(ctx, v, all, seen, end))
+	ending := all.endsAny(v, k.spareWaiting(v, all, seen, end))
 	if askAgain := len(lapsed) > 0 && time.Since(k.asked) >= askEvery; ending || askAgain {
 		k.asked = time.Now()
 		holders = k.askSubscribers(ctx, lapsed)
@@ -230,7 +228,7 @@ func (k *Keeper) remove(ctx context.Context, seen lapses, end fsm.EndSubscriptio
 	_, current := k.judge(ctx, all)
 	end.Now = min(end.Now, current.Now)
 	end.Lost = slices.DeleteFunc(current.Lost, func(a string) bool { return !slices.Contains(end.Lost, a) })
-	end = k.spareWaiting(ctx, v, all, seen, end)
+	end = k.spareWaiting(v, all, seen, end)
 	if !all.endsAny(v, end) {
 		return nil
 	}

@@ -80,9 +80,13 @@ func (s *site) dial(context.Context, string, string) (net.Conn, error) {
 }
 
 func startSite(t *testing.T, changes ...func(*node, *Keeper)) *site {
+	return startSiteAt(t, fsm.ProgramVersion, changes...)
+}
+
+func startSiteAt(t *testing.T, version uint32, changes ...func(*node, *Keeper)) *site {
 	s := &site{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t, nodes: map[string]*node{},
 		ca: testca.New(t, "demo"), other: testca.New(t, "demo")}
-	s.do(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion})
+	s.do(fsm.Init{ClusterID: "c", Version: version})
 	s.do(fsm.CreateTopic{Name: "t"})
 	s.StoreConfiguration(s.View().Index+1, raft.Configuration{Servers: []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}})
 	var running sync.WaitGroup
@@ -93,8 +97,7 @@ func startSite(t *testing.T, changes ...func(*node, *Keeper)) *site {
 		s.nodes[id] = n
 		s.do(fsm.SetMember{Member: fsm.Member{ID: id}})
 		k := &Keeper{Cluster: n, Ice: n.source, Dial: s.dial, Log: hclog.NewNullLogger(),
-			Withhold:   func(serials map[uint64]bool) { n.withheld.Store(len(serials) > 0) },
-			Backlogged: func(_ context.Context, serials []uint64) []uint64 { return serials }}
+			Withhold: func(serials map[uint64]bool) { n.withheld.Store(len(serials) > 0) }}
 		for _, change := range changes {
 			change(n, k)
 		}

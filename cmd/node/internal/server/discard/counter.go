@@ -16,6 +16,11 @@ var countMethod = peercall.Method[selection, int]{
 	Name: "backlog.count", Timeout: 500 * time.Millisecond, DownTimeout: 50 * time.Millisecond,
 }
 
+// outlastingMethod calls a member's delivery.Hub.Outlasting. Nodes below cluster version 12 may refuse it as unknown.
+var outlastingMethod = peercall.Method[peercall.None, []topics.ID]{
+	Name: "backlog.outlasting", Timeout: countMethod.Timeout, DownTimeout: countMethod.DownTimeout,
+}
+
 // selection names one receiver of a topic, or all if Serial is 0.
 type selection struct {
 	Topic  topics.ID `json:"topic"`
@@ -31,6 +36,8 @@ type Counter struct {
 	Others func() []string
 	// Local counts the events on this node; see delivery.Hub.Queued.
 	Local func(topic topics.ID, serial uint64) int
+	// LocalOutlasting is delivery.Hub.Outlasting of this node.
+	LocalOutlasting func() []topics.ID
 	// HadBacklog reports whether a node had any queued events when it last responded.
 	HadBacklog func(node string) bool
 }
@@ -38,6 +45,19 @@ type Counter struct {
 // Serve starts to serve the calls of other nodes.
 func (c *Counter) Serve() {
 	countMethod.Serve(c.Peers, func(_ context.Context, s selection) int { return c.Local(s.Topic, s.Serial) })
+	outlastingMethod.Serve(c.Peers, func(context.Context, peercall.None) []topics.ID { return c.LocalOutlasting() })
+}
+
+// Outlasting implements a part of http.Backlogs.
+func (c *Counter) Outlasting(ctx context.Context) map[topics.ID]bool {
+	all := map[topics.ID]bool{}
+	replies, _ := outlastingMethod.Gather(ctx, c.Peers, append(c.Others(), c.Peers.ID()), peercall.None{})
+	for _, ids := range replies {
+		for _, id := range ids {
+			all[id] = true
+		}
+	}
+	return all
 }
 
 // Queued implements a part of http.Backlogs.

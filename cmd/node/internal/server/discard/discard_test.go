@@ -15,19 +15,25 @@ import (
 // peers is a cluster in which all nodes have the same backlogs, and "down" does not respond.
 type peers struct {
 	policies []fsm.Policy
-	handler  cluster.Handler
+	handlers map[string]cluster.Handler
 }
 
-func (*peers) ID() string                           { return "self" }
-func (*peers) Alive(string) bool                    { return true }
-func (p *peers) View() *fsm.View                    { return &fsm.View{Policies: p.policies} }
-func (p *peers) Handle(_ string, h cluster.Handler) { p.handler = h }
+func (*peers) ID() string        { return "self" }
+func (*peers) Alive(string) bool { return true }
+func (p *peers) View() *fsm.View { return &fsm.View{Policies: p.policies} }
 
-func (p *peers) Call(ctx context.Context, node, _ string, body []byte) ([]byte, error) {
+func (p *peers) Handle(method string, h cluster.Handler) {
+	if p.handlers == nil {
+		p.handlers = map[string]cluster.Handler{}
+	}
+	p.handlers[method] = h
+}
+
+func (p *peers) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
 	if node == "down" {
 		return nil, errors.New("down")
 	}
-	return p.handler(ctx, "self", body)
+	return p.handlers[method](ctx, "self", body)
 }
 
 func TestCounterSumsAllNodesAndNamesThoseThatItMissed(t *testing.T) {
@@ -73,5 +79,17 @@ func TestCounterNamesASilentNodeOfADurableTopicWithoutAKnownBacklog(t *testing.T
 		if got := counter.Queued(t.Context(), topic, 0); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %v, want %v", other, got, want)
 		}
+	}
+}
+
+func TestOutlastingListsTheTopicsOfTheNodesThatRespond(t *testing.T) {
+	counter := &Counter{
+		Peers:           &peers{},
+		Others:          func() []string { return []string{"up", "down"} },
+		LocalOutlasting: func() []topics.ID { return []topics.ID{3, 5} },
+	}
+	counter.Serve()
+	if got := counter.Outlasting(t.Context()); !reflect.DeepEqual(got, map[topics.ID]bool{3: true, 5: true}) {
+		t.Errorf("got %v", got)
 	}
 }

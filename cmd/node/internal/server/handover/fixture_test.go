@@ -272,5 +272,3 @@ func (s standingOf) Now() (now standing.Standing) {
 	})
 	return now
 }
-
-func (n *node) DurableSerials([]uint64) []uint64 { return nil }

@@ -45,7 +45,6 @@ import (
 type Store interface {
 	Backlog() (waiting, inFlight int)
 	DurableBacklog() (events, bytes int)
-	DurableSerials(serials []uint64) []uint64
 	Drain(ctx context.Context) (left int)
 	Pause() (resume func())
 	Hold(serials map[uint64]bool)
@@ -112,7 +111,6 @@ func New(c Config) *Service {
 	reportMethod.Handle(c.Cluster, s.serveReport)
 	lookupMethod.Serve(c.Cluster, func(_ context.Context, node string) *report { return s.known(node) })
 	failedMethod.Handle(c.Cluster, s.serveFailed)
-	durableMethod.Serve(c.Cluster, func(_ context.Context, serials []uint64) []uint64 { return c.Store.DurableSerials(serials) })
 	leaveMethod.Serve(c.Cluster, s.serveLeave)
 	dismissMethod.Serve(c.Cluster, func(_ context.Context, node string) bool { return s.forget(node) })
 	return s
