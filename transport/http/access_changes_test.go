@@ -3,6 +3,7 @@ package http_test
 import (
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -284,6 +285,38 @@ func TestDenyKeepsImportedSubscribersInAGrantedNetwork(t *testing.T) {
 			}
 			if history := w.withToken(t, "root", "GET /v1/history"); !strings.Contains(history, "access default deny") {
 				t.Errorf("history: %s", history)
+			}
+		})
+	}
+}
+
+func TestAdministratorsImportIsWarnedOfMissingGrantsAndFollowsItsNetwork(t *testing.T) {
+	const script = `{"script":"access grant 10.1.0.0/24; access default deny"`
+	for name, c := range map[string]struct{ dryRun, change string }{
+		"grant": {`POST /v1/access?check=true {"who":"10.1.0.0/24"}`, `POST /v1/access {"who":"10.1.0.0/24"}`},
+		"apply": {"POST /v1/apply " + script + `,"check":true}`, "POST /v1/apply " + script + "}"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			held := api.ImportIceStorm{Instance: "IceStorm", Topics: []string{"T"}}
+			for _, text := range []string{"inside:tcp -h 10.1.0.50 -p 1", "outside:tcp -h 10.9.0.50 -p 1"} {
+				proxy, _ := proto.ParseProxy(text)
+				held.Receivers = append(held.Receivers, api.ImportReceiver{Topic: "T", Proxy: proto.AppendProxy(nil, &proxy, proto.Encoding11)})
+			}
+			body, _ := json.Marshal(held)
+			w := newFixture(t)
+			w.group.Must(tokenNamed("root", fsm.RoleCluster), grantOn("10.1.0.0/24", "T"), fsm.SetAccessDefault{Deny: true})
+
+			const warning = "10.9.0.50 has no grant"
+			if got := w.withToken(t, "root", "POST /v1/import/icestorm "+string(body)); !strings.Contains(got, warning) || strings.Contains(got, "10.1.0.50 has") {
+				t.Fatalf("the import: %s", got)
+			}
+			for _, request := range []string{c.dryRun, c.change} {
+				if got := w.withToken(t, "root", request); !strings.Contains(got, `"inside"`) || !strings.Contains(got, warning) {
+					t.Errorf("%s: %s", request, got)
+				}
+			}
+			if left := w.group.View().Graph.Topic("T").Subscriptions; len(left) != 1 || left[0].Identity.Name != "outside" {
+				t.Errorf("subscriptions: %+v", left)
 			}
 		})
 	}

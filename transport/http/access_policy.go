@@ -69,7 +69,8 @@ func (s *grantService) setDefault(ctx context.Context, r *http.Request, req api.
 		losing, warnings = s.ungrantedClients(ctx, v)
 	}
 	out, err := s.change(ctx, r, "", op)
-	out.Clients, out.Warnings = losing, warnings
+	out.Clients = losing
+	out.Warnings = append(warnings, out.Warnings...)
 	return out, err
 }
 

@@ -80,7 +80,7 @@ func (s *grantService) set(ctx context.Context, r *http.Request, req api.Grant) 
 	}
 	v := s.replica.View()
 	out.Links = widerLinks(v.Graph, alone.Of(who))
-	out.Warnings = s.census(ctx, v).warnings(grant)
+	out.Warnings = append(s.census(ctx, v).warnings(grant), out.Warnings...)
 	return out, nil
 }
 
@@ -137,7 +137,7 @@ func (s *grantService) wideningRefusal(ctx context.Context, r *http.Request, v *
 		gains[0].Text, plan.PermitWidening), nil
 }
 
-// change proposes op, or only previews it, and reports its plan. Imported subscribers in granted networks stay.
+// change proposes op, or only previews it, and reports its plan. Imported subscribers follow the grants of their networks.
 func (s *grantService) change(ctx context.Context, r *http.Request, who string, op fsm.Op) (api.GrantChanged, error) {
 	out := api.GrantChanged{Who: who, Unsubscribed: []api.Change{}, Links: []api.Change{}}
 	var imports imported.Keeper
@@ -161,6 +161,7 @@ func (s *grantService) change(ctx context.Context, r *http.Request, who string, 
 		out.Unsubscribed, out.Discarded = lostSubscriptions(ctx, t)
 		out.Removed, out.Added = grantDiff(t, who)
 		out.Widens = gainsText(t)
+		out.Warnings = imports.Warnings()
 		return out, nil
 	}
 
@@ -181,6 +182,7 @@ func (s *grantService) change(ctx context.Context, r *http.Request, who string, 
 		out.Removed, out.Added = grantDiff(t, who)
 		out.Widens = gainsText(t) // only now, because it may wait for other nodes
 	}
+	out.Warnings = imports.Warnings()
 	out.Applied = true
 	out.Cut = out.Cut || len(out.Unsubscribed) < result.Count
 	return out, nil

@@ -17,6 +17,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/http/internal/apply"
 	"floe/transport/http/internal/diff"
+	"floe/transport/http/internal/imported"
 	"floe/transport/ice/proto"
 )
 
@@ -33,9 +34,9 @@ type importService struct {
 // iceStorm adds an IceStorm's topics, links and subscribers to the graph.
 func (s *importService) iceStorm(ctx context.Context, r *http.Request, req api.ImportIceStorm) (api.Imported, error) {
 	for range apply.Attempts {
-		imported, err := s.iceStormOnce(ctx, r, &req)
-		if !apply.IsConflict(err) || imported.Index > 0 { // no retry once a part has been applied
-			return imported, err
+		done, err := s.iceStormOnce(ctx, r, &req)
+		if !apply.IsConflict(err) || done.Index > 0 { // no retry once a part has been applied
+			return done, err
 		}
 	}
 	return api.Imported{}, errorf(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
@@ -57,6 +58,7 @@ func (s *importService) iceStormOnce(ctx context.Context, r *http.Request, req *
 		return api.Imported{}, err
 	}
 	p.result.Changes, p.result.Parts = diff.Steps(v, p.ops...), len(parts)
+	p.result.Warnings = new(imported.Keeper).MissingGrants(ctx, v, p.ops)
 	if req.Check {
 		p.result.Index = v.Index
 		return p.result, nil

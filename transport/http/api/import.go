@@ -34,6 +34,8 @@ type Imported struct {
 	Changes []Change `json:"changes"`
 	// Kept describes existing links and subscribers that differ from the imported ones and were left unchanged.
 	Kept []string `json:"kept"`
+	// Warnings name the new subscribers whose addresses have no grant to subscribe. They get their events anyway.
+	Warnings []string `json:"warnings,omitempty"`
 	// Parts is the number of log entries that the changes need.
 	Parts int `json:"parts"`
 	// Applied is true if the changes were made, or if none were needed.

@@ -173,6 +173,9 @@ func (p *applyPlan) verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for _, text := range p.imports.Warnings() {
+		p.warn("%s", text)
+	}
 	if p.Simulation, err = Simulate(p.all, extended.(fsm.Batch).Ops); err != nil {
 		return err
 	}

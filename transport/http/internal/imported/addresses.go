@@ -44,16 +44,15 @@ func splitHosts(p proto.Proxy) (addresses []netip.Addr, names []string) {
 	return addresses, names
 }
 
-// unresolvedHosts returns the host names of the subscribers that have no granted IP address in their proxies.
-func unresolvedHosts(v *fsm.View, all []subscriber) (hosts []string) {
+// unresolvedHosts returns the host names of the subscribers whose proxies have no IP address that suffices in v.
+func unresolvedHosts(v *fsm.View, all []subscriber, suffices func(*fsm.View, subscriber, netip.Addr) bool) (hosts []string) {
 	for _, s := range all {
 		addresses, names := splitHosts(s.proxy)
-		if _, found := grantedAddress(v, s, addresses); !found {
+		if !slices.ContainsFunc(addresses, func(address netip.Addr) bool { return suffices(v, s, address) }) {
 			hosts = append(hosts, names...)
 		}
 	}
-	slices.Sort(hosts)
-	return slices.Compact(hosts)
+	return hosts
 }
 
 // addresses returns the known addresses of a proxy, and reports whether it has no others.
@@ -72,7 +71,8 @@ func (k *Keeper) addresses(p proto.Proxy) (all []netip.Addr, complete bool) {
 
 // resolve looks up the names that it has not tried yet. It leaves half of the request's time for the change.
 func (k *Keeper) resolve(ctx context.Context, names []string) {
-	names = slices.DeleteFunc(names, func(name string) bool {
+	slices.Sort(names)
+	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool {
 		_, tried := k.hosts[name]
 		return tried
 	})

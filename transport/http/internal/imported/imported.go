@@ -1,9 +1,10 @@
-// Package imported keeps imported subscriptions through a change of access.
+// Package imported judges imported subscriptions at a change of access.
 //
 // The state machine judges a subscription by its owner. An import does not know who subscribed, so it records no owner, which
-// counts as anonymous, or the importer's token. A change that takes their access away would remove the subscription, whatever
-// the grants say about the subscriber. So the node that takes the change judges such a subscription by the addresses in its
-// proxy. If one of them has a grant to subscribe, a [fsm.TakeOver] in the batch of the change makes that address the owner.
+// counts as anonymous, or the importer. The subscription would stay or go with their access, whatever the grants say about the
+// subscriber. So the node that takes the change judges such a subscription by the addresses in its proxy. If one of them has a
+// grant to subscribe, a [fsm.TakeOver] in the batch of the change makes that address the owner. If the change takes the
+// permission from the last one, a [fsm.Unsubscribe] in that batch removes the subscription.
 //
 // The state machine cannot do this itself: it resolves no names, and old logs must replay as they did. Nor can the import,
 // because a proxy may have several addresses, and no grant exists yet that chooses among them.
@@ -29,9 +30,11 @@ type Keeper struct {
 	LookUp func(ctx context.Context, host string) ([]netip.Addr, error)
 
 	hosts map[string][]netip.Addr // nil for a name that did not resolve
+	// spared are those that the last change leaves, although no address in their proxies may subscribe.
+	spared []subscriber
 }
 
-// subscriber is an imported subscription that a change would remove.
+// subscriber is an imported subscription.
 type subscriber struct {
 	topic        string
 	subscription topics.Subscription
@@ -43,21 +46,24 @@ type additions struct {
 	before, after []fsm.Op
 }
 
+func (a additions) isEmpty() bool { return len(a.before)+len(a.after) == 0 }
+
 func (a additions) around(op fsm.Op) fsm.Batch {
 	return fsm.Batch{Ops: slices.Concat(a.before, batchOps(op), a.after)}
 }
 
-// Extend returns op, or a batch that also keeps the imported subscriptions that op would wrongly remove from the complete
+// Extend returns op, or a batch that also keeps or removes the imported subscriptions that op would misjudge in the complete
 // state v. It returns an error if it cannot judge one. It leaves the state machine's refusal of op to the caller.
 func (k *Keeper) Extend(ctx context.Context, v *fsm.View, op fsm.Op) (fsm.Op, error) {
 	added, err := k.judge(ctx, v, op)
-	if err != nil || len(added.before) == 0 {
+	if err != nil || added.isEmpty() {
 		return op, err
 	}
 	return added.around(op), nil
 }
 
 func (k *Keeper) judge(ctx context.Context, v *fsm.View, op fsm.Op) (added additions, _ error) {
+	k.spared = nil
 	if !mayConcernImports(v, op) {
 		return added, nil
 	}
@@ -66,8 +72,8 @@ func (k *Keeper) judge(ctx context.Context, v *fsm.View, op fsm.Op) (added addit
 		return added, nil
 	}
 
-	removed := removedImports(v, after)
-	k.resolve(ctx, unresolvedHosts(after, removed))
+	removed, kept := splitImports(v, after)
+	k.resolve(ctx, slices.Concat(unresolvedHosts(after, removed, isGrantedAt), unresolvedHosts(after, kept, mayReceiveAt)))
 
 	var doubtful []subscriber
 	for _, s := range removed {
@@ -78,10 +84,31 @@ func (k *Keeper) judge(ctx context.Context, v *fsm.View, op fsm.Op) (added addit
 			doubtful = append(doubtful, s)
 		}
 	}
+	for _, s := range kept {
+		_, complete := k.addresses(s.proxy)
+		switch {
+		case k.maySubscribe(after, s):
+		case usesTLS(s), !k.maySubscribe(v, s): // it may rely on a certificate, or the change takes nothing from it
+			k.spared = append(k.spared, s)
+		case !complete:
+			doubtful = append(doubtful, s)
+		default:
+			added.after = append(added.after, fsm.Unsubscribe{Topic: s.topic, Identity: s.subscription.Identity})
+		}
+	}
 	if len(doubtful) > 0 {
 		return additions{}, k.refusal(doubtful)
 	}
 	return added, nil
+}
+
+// unknownAddress has the permissions of the clients that no range covers.
+var unknownAddress netip.Addr
+
+// maySubscribe reports whether v lets a known address of the subscriber subscribe, or one that floe cannot tell.
+func (k *Keeper) maySubscribe(v *fsm.View, s subscriber) bool {
+	addresses, complete := k.addresses(s.proxy)
+	return mayReceiveAtAny(v, s, addresses) || !complete && mayReceiveAt(v, s, unknownAddress)
 }
 
 // keep makes an address the owner of a subscription. v is the state before the change.
@@ -134,30 +161,48 @@ func mayConcernImports(v *fsm.View, op fsm.Op) bool {
 	return false
 }
 
-// isImported reports whether the owner of a subscription says nothing about its subscriber. An Ice client has no token.
-// An import by certificate is not covered, because a take-over cannot replace that owner.
+// isImported reports whether the owner of a subscription says nothing about its subscriber. An Ice client has no token, and
+// one with a certificate has that recorded.
 func isImported(s topics.Subscription) bool {
 	_, byToken := access.TokenName(s.Owner)
-	return s.Group == "" && (s.Owner == "" || byToken)
+	byCertificate := access.IsCertificate(s.Owner) && len(s.Credentials) == 0
+	return s.Group == "" && (s.Owner == "" || byToken || byCertificate)
 }
 
-// removedImports returns the imported subscriptions that a change removes from topics that stay.
-func removedImports(before, after *fsm.View) (removed []subscriber) {
+// splitImports returns the imported subscriptions that the state machine removes from topics that stay, and those that it
+// keeps.
+func splitImports(before, after *fsm.View) (removed, kept []subscriber) {
 	for t := range before.Graph.WithReceivers() {
 		if after.Graph.ID(t.Name) != t.ID {
 			continue
 		}
 		for _, s := range t.Subscriptions {
-			if !isImported(s) || after.Graph.FindSubscription(t.Name, s.Identity) != nil {
-				continue
-			}
-			decoder := proto.NewDecoder(s.Proxy, proto.Encoding11)
-			if proxy := decoder.Proxy(); !proxy.IsNull() { // otherwise it gets no event
-				removed = append(removed, subscriber{t.Name, s, proxy})
+			found, ok := importOf(t.Name, s)
+			stays := after.Graph.FindSubscription(t.Name, s.Identity) != nil
+			byCertificate := access.IsCertificate(s.Owner)
+			switch {
+			case !ok:
+			case !stays && byCertificate: // a take-over cannot replace that owner
+			case !stays:
+				removed = append(removed, found)
+			case byCertificate && !s.ByAdmin && after.Grants.Of(s.Owner) != nil:
+				// It may be the certificate's own subscription, from a release that recorded no certificates.
+			default:
+				kept = append(kept, found)
 			}
 		}
 	}
-	return removed
+	return removed, kept
+}
+
+// importOf decodes an imported subscription. It reports false for any other, and for one that gets no event.
+func importOf(topic string, s topics.Subscription) (subscriber, bool) {
+	if !isImported(s) {
+		return subscriber{}, false
+	}
+	decoder := proto.NewDecoder(s.Proxy, proto.Encoding11)
+	proxy := decoder.Proxy()
+	return subscriber{topic, s, proxy}, !proxy.IsNull()
 }
 
 // mayReceiveAt reports whether the state machine accepts an address as the owner of a subscription.
@@ -165,30 +210,44 @@ func mayReceiveAt(v *fsm.View, s subscriber, address netip.Addr) bool {
 	return permits(v, v.Grants.For(access.Client{Addr: address}), s)
 }
 
+func mayReceiveAtAny(v *fsm.View, s subscriber, addresses []netip.Addr) bool {
+	return slices.ContainsFunc(addresses, func(address netip.Addr) bool { return mayReceiveAt(v, s, address) })
+}
+
 func permits(v *fsm.View, p *access.Permissions, s subscriber) bool {
 	return v.Permits(p, fsm.Subscribe{Topic: s.topic, Subscription: s.subscription}) == nil
 }
 
-// grantedAddress returns the first of the addresses that a grant lets subscribe. The default allow is not enough, or
-// limiting an importer's token would never remove what it has imported.
+// isGrantedAt reports whether a grant lets an address subscribe. The default allow is not enough to keep a subscription
+// that the state machine removes, or limiting an importer's token would never remove what it has imported.
+func isGrantedAt(v *fsm.View, s subscriber, address netip.Addr) bool {
+	p := v.Grants.For(access.Client{Addr: address})
+	return p != nil && permits(v, p, s)
+}
+
+// grantedAddress returns the first of the addresses that a grant lets subscribe.
 func grantedAddress(v *fsm.View, s subscriber, addresses []netip.Addr) (netip.Addr, bool) {
 	for _, address := range addresses {
-		if p := v.Grants.For(access.Client{Addr: address}); p != nil && permits(v, p, s) {
+		if isGrantedAt(v, s, address) {
 			return address, true
 		}
 	}
 	return netip.Addr{}, false
 }
 
+func usesTLS(s subscriber) bool {
+	isSecure := func(e proto.Endpoint) bool { return e.Type == proto.EndpointSSL || e.Type == proto.EndpointWSS }
+	return slices.ContainsFunc(s.proxy.Endpoints, isSecure)
+}
+
 // mayHaveGrantedCertificate reports whether the subscriber uses TLS, and a certificate has a grant for its subscription.
 // Nothing records whether that is the subscriber's certificate.
 func mayHaveGrantedCertificate(v *fsm.View, s subscriber) bool {
-	usesTLS := func(e proto.Endpoint) bool { return e.Type == proto.EndpointSSL || e.Type == proto.EndpointWSS }
 	isGranted := func(g access.Grant) bool { return access.IsCertificate(g.Who) && permits(v, v.Grants.Of(g.Who), s) }
-	return slices.ContainsFunc(s.proxy.Endpoints, usesTLS) && slices.ContainsFunc(v.Grants.Grants(), isGranted)
+	return usesTLS(s) && slices.ContainsFunc(v.Grants.Grants(), isGranted)
 }
 
-// maxNamed limits the subscribers that a refusal names.
+// maxNamed limits the subscribers that a refusal or the warnings name.
 const maxNamed = 10
 
 // refusal names the subscribers that floe cannot judge, each with the way on.

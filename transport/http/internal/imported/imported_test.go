@@ -212,3 +212,114 @@ func TestTakeOversThatExceedALogEntryGoFirst(t *testing.T) {
 		t.Errorf("%d subscriptions stay after %d entries", kept, v.Index-index)
 	}
 }
+
+// importByAdmin returns the subscription that an administrator's certificate or token has imported.
+func importByAdmin(t *testing.T, proxy, owner string) fsm.Op {
+	op := subscribe(t, proxy, owner).(fsm.Subscribe)
+	op.Subscription.ByAdmin = true
+	return op
+}
+
+func TestImportGoesIfAChangeTakesAccessFromItsLastAddress(t *testing.T) {
+	const inside = "s:tcp -h 10.1.0.50 -p 1"
+	network, withdrawal := grant("10.1.0.0/24", "T"), grant("10.1.0.0/24")
+	granted, unrelated := []fsm.Op{network, deny}, grant("10.2.0.0/24", "T")
+	for name, c := range map[string]struct {
+		proxy  string
+		state  []fsm.Op
+		change fsm.Op
+		want   string // goes, stays, warns or refuses
+	}{
+		"empty grant":            {inside, granted, withdrawal, "goes"},
+		"revoked grant":          {inside, granted, fsm.DropGrant{Who: "10.1.0.0/24"}, "goes"},
+		"narrower range":         {inside, granted, grant("10.1.0.50/32"), "goes"},
+		"empty grant at allow":   {inside, nil, withdrawal, "goes"},
+		"deny without a grant":   {inside, nil, deny, "goes"},
+		"name":                   {"s:tcp -h inside -p 1", granted, withdrawal, "goes"},
+		"deny with a grant":      {inside, []fsm.Op{network}, deny, "stays"},
+		"name with a grant":      {"s:tcp -h inside -p 1", []fsm.Op{network}, deny, "stays"},
+		"unrelated":              {inside, granted, unrelated, "stays"},
+		"unrelated at allow":     {inside, nil, unrelated, "stays"},
+		"second address":         {inside + ":tcp -h 10.2.0.1 -p 1", []fsm.Op{network, unrelated, deny}, withdrawal, "stays"},
+		"never granted":          {inside, []fsm.Op{deny}, unrelated, "warns"},
+		"ssl":                    {"s:ssl -h 10.1.0.50 -p 1", granted, withdrawal, "warns"},
+		"adapter at allow":       {"s@Adapter", nil, withdrawal, "stays"},
+		"adapter at deny":        {"s@Adapter", granted, withdrawal, "warns"},
+		"adapter before deny":    {"s@Adapter", nil, deny, "refuses"},
+		"address and dead name":  {inside + ":tcp -h dead -p 1", granted, withdrawal, "refuses"},
+		"destroyed in the batch": {inside, granted, fsm.Batch{Ops: []fsm.Op{fsm.ChangeAccess{Set: []access.Grant{withdrawal.Grant}}, fsm.DestroyTopic{Name: "T"}}}, "goes"},
+	} {
+		for _, owner := range []string{"cert:root", "token:root"} {
+			t.Run(name+" "+owner, func(t *testing.T) {
+				memnet.Test(t, func(t *testing.T) {
+					state := newCluster(c.state...)
+					state.Must(importByAdmin(t, c.proxy, owner))
+					before := state.View().Index
+
+					keeper := imported.Keeper{LookUp: lookUp}
+					_, err := keeper.Propose(t.Context(), state, c.change)
+					got := "stays"
+					switch {
+					case err != nil && strings.Contains(err.Error(), "floe unsubscribe T s") && state.View().Index == before:
+						got = "refuses"
+					case err != nil || state.View().Index != before+1:
+						t.Fatalf("got %v, want the change in one entry", err)
+					case state.subscription() == nil:
+						got = "goes"
+					case len(keeper.Warnings()) > 0:
+						got = "warns"
+					}
+					if got != c.want {
+						t.Errorf("it %s, but should be as %q; warnings: %q", got, c.want, keeper.Warnings())
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestHistoryShowsTheRemovalOfAnImportAsPartOfTheChangeOfAccess(t *testing.T) {
+	state := newCluster(subscribe(t, "s:tcp -h 10.1.0.50 -p 1", ""))
+	index := state.View().Index
+	if err := state.change(t, grant("10.1.0.0/24")); err != nil {
+		t.Fatal(err)
+	}
+
+	changes, _ := state.View().History.After(index)
+	if len(changes) != 1 || changes[0].Kind != fsm.KindBatch || len(changes[0].Subscriptions) != 1 || !strings.Contains(changes[0].Name, "grant 10.1.0.0/24") {
+		t.Errorf("got %+v", changes)
+	}
+}
+
+func TestCertificatesOwnSubscriptionIsNotJudgedByItsAddress(t *testing.T) {
+	recorded := importByAdmin(t, "s:tcp -h 10.1.0.50 -p 1", "cert:app").(fsm.Subscribe)
+	recorded.Subscription.Credentials = []topics.Credential{{ID: "c1", Ends: 1 << 40}}
+	unrecorded := subscribe(t, "s:tcp -h 10.1.0.50 -p 1", "cert:app")
+	for _, op := range []fsm.Op{recorded, unrecorded} {
+		state := newCluster(op, grant("cert:app", "T"))
+		if err := state.change(t, deny); err != nil || state.subscription() == nil {
+			t.Errorf("%+v: got %v and %+v", op, err, state.subscription())
+		}
+	}
+}
+
+func TestImportNamesTheSubscribersThatLackAGrant(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var ops []fsm.Op
+		for _, proxy := range []string{"a:tcp -h 10.1.0.50 -p 1", "b:tcp -h inside -p 1", "c:tcp -h outside -p 1", "d@Adapter"} {
+			ops = append(ops, importByAdmin(t, proxy, "cert:root"))
+		}
+		keeper := imported.Keeper{LookUp: lookUp}
+
+		state := newCluster(grant("10.1.0.0/24", "T"))
+		if got := keeper.MissingGrants(t.Context(), state.View(), ops); len(got) > 0 {
+			t.Errorf("under allow: %q", got)
+		}
+
+		state.Must(deny)
+		got := keeper.MissingGrants(t.Context(), state.View(), ops)
+		if len(got) != 2 || !strings.Contains(got[0], "10.9.0.7 has no grant") || !strings.Contains(got[1], "floe unsubscribe T d") {
+			t.Errorf("under deny: %q", got)
+		}
+	})
+}

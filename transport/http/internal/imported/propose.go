@@ -38,12 +38,13 @@ func (k *Keeper) Propose(ctx context.Context, state State, op fsm.Op) (fsm.Resul
 		if err != nil {
 			return fsm.Result{}, err
 		}
-		if len(added.before) == 0 {
+		if added.isEmpty() {
 			return state.Propose(ctx, op)
 		}
 
-		// A take-over would bring back a subscriber that has just unsubscribed, so the batch requires an unchanged graph.
-		// The last attempt does not, because busy clients must not prevent a withdrawal of access.
+		// A take-over would bring back a subscriber that has just unsubscribed, and a removal could hit one that has just
+		// subscribed itself, so the batch requires an unchanged graph. The last attempt does not, because busy clients must
+		// not prevent a withdrawal of access.
 		isLast := attempt == guardedAttempts
 		var conditions []fsm.Op
 		if !isLast {

@@ -95,6 +95,7 @@ func printImported(s *command.Session, done api.Imported, left []string, check b
 	for _, k := range done.Kept {
 		console.Fprintf(s.Err, "kept the existing version: %s\n", k)
 	}
+	s.PrintWarnings(done.Warnings)
 	shown := struct {
 		api.Imported
 		Left []string `json:"left"`
