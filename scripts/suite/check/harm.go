@@ -30,8 +30,6 @@ type Harm struct {
 	Span
 	// Permanent is set if events were lost or misrouted. The report must then stay when the fault is over.
 	Permanent bool
-	// Refused is set if a subscriber lost them to its own exceptions.
-	Refused bool
 	// Warning is set if the report must be a warning instead of a problem.
 	Warning bool
 }
@@ -95,27 +93,13 @@ func SilentHarm(run StatusRun) Verdict {
 				level = "warning"
 			}
 			reported := slices.ContainsFunc(run.Notes, func(e history.Event) bool { return h.isReportedBy(e, period) })
-			if !reported && !run.reportedBeforeExit(h) {
+			if !reported {
 				v.addViolation("%s, but no %s named %s", h.What, level, strings.Join(h.Names, " or "))
 			}
 		}
 	}
 	v.summarize(harms, "%d cases of lost, misrouted or delayed events, or of wrong tables", harms)
 	return *v
-}
-
-// refusalText is part of the problem about events that a subscriber lost to its exceptions.
-const refusalText = "refused and so lost"
-
-// reportedBeforeExit reports whether the status stated a loss to exceptions before a fault ended a node. That report
-// may not have reached the node's disk, or may be lost with it.
-func (run StatusRun) reportedBeforeExit(h Harm) bool {
-	if !h.Refused || !slices.ContainsFunc(run.Faults, func(f Fault) bool { return f.mayExit() && f.End > h.End }) {
-		return false
-	}
-	return slices.ContainsFunc(run.Notes, func(e history.Event) bool {
-		return h.isReportedBy(e, Span{h.Start, history.Never}) && strings.Contains(strings.Join(e.Value.Problems, " "), refusalText)
-	})
 }
 
 // nameInText matches the name of a node, topic or subscriber, or an address.
@@ -137,7 +121,6 @@ func (h Harm) isReportedBy(e history.Event, period Span) bool {
 var reportingPeriods = map[string]time.Duration{
 	"queued events were dropped":      lossShown,
 	brokenStreamText:                  lossShown,
-	refusalText:                       lossShown,
 	"manifest could not be used":      lossShown,
 	"returned with an empty":          lossShown,
 	"are set aside in":                365 * 24 * time.Hour, // until an operator deletes the files

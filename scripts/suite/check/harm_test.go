@@ -74,18 +74,3 @@ func TestStatusCheckMustPassOnceAllIsWell(t *testing.T) {
 		}
 	}
 }
-
-func TestReportOfRefusedEventsMayEndOnlyWithANode(t *testing.T) {
-	exit := []check.Fault{{Effect: check.Restarts, End: int64(time.Minute)}}
-	for _, c := range []struct {
-		problem string
-		faults  []check.Fault
-		broken  bool
-	}{{"reader refused and so lost", exit, false}, {"reader refused and so lost", nil, true}, {"reader is down", exit, true}} {
-		harm := check.Harm{Permanent: true, Refused: true, Names: []string{"reader"}, Span: secondsSpan(10, 10)}
-		run := statusRun(check.Verdict{Harms: []check.Harm{harm}})
-		run.Faults = c.faults
-		run.Notes = []history.Event{{Func: check.StatusNote, Time: int64(20 * time.Second), Value: &history.Value{Problems: []string{c.problem}}}}
-		wantBroken(t, check.SilentHarm(run), c.broken)
-	}
-}

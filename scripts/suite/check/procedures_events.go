@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,9 +45,9 @@ func (run ProcedureRun) checkEvents() EventResult {
 	c.placed.summarize(c.result.Got, "%d deliveries", c.result.Got)
 	c.lossless.summarize(total-c.exposed, "%d of %d acknowledged events had to arrive", total-c.exposed, total)
 	c.lossless.Losses = lossesOf("procedures", total, unexplainedLoss(c.result.LostAfterFaults),
-		Loss{Cause: "lost disk, fault or exception", Lost: c.excused, Limit: &c.exposed,
+		Loss{Cause: "lost disk or fault", Lost: c.excused, Limit: &c.exposed,
 			Source: "docs/operate/failure-testing.md#test-the-operators-procedures",
-			Rule:   "events on a lost disk, ordinary ones near a fault of their node, and those that a subscriber refused"})
+			Rule:   "events on a lost disk, and ordinary ones near a fault of their node"})
 	c.result.Expected, c.result.Verdicts = total, []Verdict{*c.lossless, *c.placed}
 	return c.result
 }
@@ -78,14 +79,18 @@ func (c *programEvents) checkArrivals() {
 func (c *programEvents) checkStream(stream string, events []ProgramRecord) {
 	subscriber := events[0].Subscriber
 	names := []string{subscriber, events[0].Name, events[0].Node}
-	var missing, refused, delays []Span // the newest first
+	var missing, delays []Span // the newest first
 	until := history.Never
 	for _, e := range slices.Backward(events) {
 		at, arrived := c.arrived[e.Number]
-		if arrived {
+		if arrived && !c.refused[e.Number] {
 			until = at // a lost event was on its way until the next one arrived
 		}
-		exposed := c.refused[e.Number] || c.mayBeLost(e, Span{e.Start, until})
+		travel := Span{e.Start, until}
+		if c.refused[e.Number] { // it waits for a replay, while later ones go on
+			travel.End = cmp.Or(at, history.Never)
+		}
+		exposed := c.mayBeLost(e, travel)
 		if exposed {
 			c.exposed++
 		}
@@ -93,9 +98,6 @@ func (c *programEvents) checkStream(stream string, events []ProgramRecord) {
 		case arrived && at-e.End > int64(HoldLimit):
 			delays = append(delays, Span{e.End, at})
 		case arrived:
-		case c.refused[e.Number]:
-			c.excused++
-			refused = append(refused, e.Span)
 		case exposed:
 			c.excused++
 		default:
@@ -106,10 +108,6 @@ func (c *programEvents) checkStream(stream string, events []ProgramRecord) {
 		c.result.LostAfterFaults += len(missing)
 		c.lossless.addLoss(missing[0].End, names, "%s never got %d events of %s, from %.1f to %.1f s", subscriber,
 			len(missing), stream, secondsAt(missing[len(missing)-1].End), secondsAt(missing[0].End))
-	}
-	if refused != nil {
-		c.lossless.Harms = append(c.lossless.Harms, Harm{Span: refused[0], Names: names, Permanent: true, Refused: true,
-			What: fmt.Sprintf("%s lost %d events of %s to its exceptions", subscriber, len(refused), stream)})
 	}
 	for _, delay := range merge(delays) {
 		c.noteDelay(delay, stream, subscriber, names)

@@ -23,7 +23,7 @@ func TestHarmSaysWhenAndToWhom(t *testing.T) {
 		"delay": {programRecords{sent, eventReceived(40, 1, "reader")}, check.Harm{Span: secondsSpan(1, 40), Names: stream}},
 		"exception": {
 			programRecords{sent, {Kind: check.EventRefused, Subscriber: "reader", Number: 1}},
-			check.Harm{Span: secondsSpan(1, 1), Names: stream, Permanent: true, Refused: true},
+			check.Harm{Span: secondsSpan(1, 1), Names: stream, Permanent: true},
 		},
 		"misdelivery": {
 			programRecords{sent, eventReceived(2, 1, "reader"), eventReceived(3, 1, "other")},

@@ -107,7 +107,7 @@ func TestOnlyAnOutageOfItsNodeExcusesAnOrdinaryEvent(t *testing.T) {
 	}
 }
 
-func TestDelaysAndExceptionsAreHarmButNoViolation(t *testing.T) {
+func TestDelaysAreHarmButNoViolation(t *testing.T) {
 	away := func(until int64) check.ProgramRecord {
 		return check.ProgramRecord{Kind: check.SubscriberAway, Subscriber: "reader", Span: secondsSpan(0, until)}
 	}
@@ -120,13 +120,20 @@ func TestDelaysAndExceptionsAreHarmButNoViolation(t *testing.T) {
 		"long delay":            {programRecords{eventReceived(32, 1, "reader")}, true, false},
 		"long absence":          {programRecords{away(40), eventReceived(41, 1, "reader")}, true, true},
 		"long after the return": {programRecords{away(40), eventReceived(80, 1, "reader")}, true, false},
-		"exception":             {programRecords{refused}, true, false},
-		"repeated":              {programRecords{refused, eventReceived(2, 1, "reader")}, false, false},
+		"replayed late":         {programRecords{refused, eventReceived(50, 1, "reader")}, true, false},
+		"replayed":              {programRecords{refused, eventReceived(2, 1, "reader")}, false, false},
 	} {
 		broken, harms := judgePrograms(append(c.records, eventAccepted(1, 1, "n1", "durable.a")))
 		warning := len(harms) > 0 && harms[0].Warning
 		if broken != nil || len(harms) > 0 != c.harm || warning != c.warning {
 			t.Errorf("%s: broken = %q, harms = %+v", name, broken, harms)
 		}
+	}
+}
+
+func TestEventThatASubscriberThrewOnMustStillArrive(t *testing.T) {
+	refused := check.ProgramRecord{Kind: check.EventRefused, Subscriber: "reader", Number: 1}
+	if broken, _ := judgePrograms(programRecords{eventAccepted(1, 1, "n1", "durable.a"), refused}); broken == nil {
+		t.Error("its loss is excused")
 	}
 }

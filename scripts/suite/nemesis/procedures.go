@@ -43,7 +43,7 @@ var procedures = []Fault{
 	procedure(schedule.Away, site, 0,
 		"stop a durable subscriber; on its return it ignores AlreadySubscribed, or unsubscribes and subscribes",
 		schedule.SamePort, "new-port", schedule.Resubscribe).untilHealed(),
-	procedure(schedule.Throw, site, 0, "make a durable subscriber throw an exception at every event").untilHealed(),
+	procedure(schedule.Throw, site, 0, "make a durable subscriber throw an exception at every event, and replay those afterwards").untilHealed(),
 	pathFault(schedule.Hide, symptom.Hidden, "drop the packets from these nodes to an xApp that its sender still reaches"),
 	pathFault(schedule.NoNames, symptom.NoNames, "make name resolution fail on these nodes; open connections stay"),
 }

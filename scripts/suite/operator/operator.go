@@ -38,6 +38,8 @@ type site struct {
 	abandoned []*lab.Node
 	// backedUp is when the latest backup began.
 	backedUp int64
+	// threw is set once its subscriber has thrown exceptions.
+	threw bool
 }
 
 // New returns the operator of the programs' sites. The second half of each site's machines are spares.
@@ -94,6 +96,7 @@ func (o *Operator) Begin(step schedule.Step, victims []string) error {
 		o.programs.StopSubscriber(s.name)
 		return nil
 	case schedule.Throw:
+		s.threw = true
 		o.programs.SetThrowing(s.name, true)
 		return nil
 	case schedule.Unplug:
@@ -157,14 +160,26 @@ func (o *Operator) End(step schedule.Step, victims []string) error {
 		})
 	case schedule.Throw:
 		o.programs.SetThrowing(s.name, false)
+		ctx, cancel := context.WithTimeout(context.Background(), stepLimit)
+		defer cancel()
+		_ = s.replayFailed(ctx) // a fault may prevent it, and Finish replays the rest
 	case schedule.Unplug:
 		return plugIn(nodes)
 	}
 	return nil
 }
 
-// Finish removes the members that were stopped permanently, as --auto-remove would in time, and creates again what was
-// lost. The history has the outcome.
+// replayFailed delivers the events that the site has set aside after exceptions.
+func (s *site) replayFailed(ctx context.Context) error {
+	if !s.threw {
+		return nil
+	}
+	_, err := s.members()[0].Command(ctx, "failed", "replay")
+	return err
+}
+
+// Finish removes the members that were stopped permanently, as --auto-remove would in time, creates again what was
+// lost, and replays failed events. The history has the outcome.
 func (o *Operator) Finish() {
 	_ = o.attempt("final repairs", o.Names()[0], func(ctx context.Context) error {
 		if err := o.awaitService(ctx); err != nil {
@@ -173,7 +188,10 @@ func (o *Operator) Finish() {
 		if err := each(o.sites, func(s *site) error { return s.removeAbandoned(ctx) }); err != nil {
 			return err
 		}
-		return o.programs.Repair(ctx, func() error { return nil })
+		if err := o.programs.Repair(ctx, func() error { return nil }); err != nil {
+			return err
+		}
+		return each(o.sites, func(s *site) error { return workload.Retry(ctx, func() error { return s.replayFailed(ctx) }) })
 	})
 }
 
