@@ -18,8 +18,12 @@ func TestEventThatHasLeftMemoryIsSetAsideWithItsContent(t *testing.T) {
 		kind   receiverKind
 		giveUp func(*Receiver, *Event) error
 	}{
-		"by a subscriber": {durableSubscriber, func(r *Receiver, ev *Event) error {
+		"for its size": {durableSubscriber, func(r *Receiver, ev *Event) error {
 			r.Oversized(ev, 1000)
+			return nil
+		}},
+		"at an exception": {durableSubscriber, func(r *Receiver, ev *Event) error {
+			r.Reject(Failure{Class: Unwilling, Err: errors.New("thrown")}, ev)
 			return nil
 		}},
 		"by a queue group": {queueGroup, func(r *Receiver, ev *Event) error {

@@ -60,9 +60,11 @@ func (c linuxSocket) Write(b []byte) (int, error) {
 func TestEventStreamKeepsASlowReaderAndDropsAFrozenOne(t *testing.T) {
 	for name, c := range map[string]struct {
 		disconnect bool // as by floe clients
+		halfClose  bool // it ends the request's context
 		endsWithin time.Duration
 	}{
 		"frozen":       {endsWithin: 11 * time.Minute},
+		"half closed":  {halfClose: true, endsWithin: 62 * time.Second},
 		"disconnected": {disconnect: true, endsWithin: 3 * time.Second},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
@@ -88,6 +90,9 @@ func TestEventStreamKeepsASlowReaderAndDropsAFrozenOne(t *testing.T) {
 
 			_, _ = nc.Read(make([]byte, 1))
 			virtual.Wait()
+			if c.halfClose {
+				_ = nc.(*memnet.Conn).CloseWrite()
+			}
 			if c.disconnect {
 				server.Clients()[0].Disconnect()
 			}

@@ -112,6 +112,24 @@ func TestLinkLosesNothingToEndpointsThatRead(t *testing.T) {
 	}
 }
 
+func TestLinkWaitsForAnEndpointThatIsStillConnecting(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, relay.Config{Queue: 10})
+		n.SetDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+			time.Sleep(time.Second)
+			return memnet.For(t).DialContext(ctx, network, address)
+		})
+		n.load(t, "mse | 1000 | -1 | "+readEvery(t, 0).address)
+		time.Sleep(time.Hour)
+
+		n.sendAsLink(t, 100, "")
+
+		if lost := n.Stats().Total.Lost(); lost != 0 {
+			t.Errorf("%d messages were dropped", lost)
+		}
+	})
+}
+
 func TestManyLinksShareAnEndpointAtItsSpeed(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const links, pause = 40, 10 * time.Microsecond
