@@ -189,6 +189,9 @@ func (b *Budget) Now() int64 { return b.store.Now() }
 // Memory returns the bytes that queues hold in memory, and the limit.
 func (b *Budget) Memory() (used, limit int64) { return b.store.Memory(), b.config.Memory }
 
+// Spool returns the bytes in the spool, and the limit. That is less than configured if free disk space is short.
+func (b *Budget) Spool() (used, limit int64) { return b.store.Spool() }
+
 // Pace applies backpressure. Call it without locks after offering an event to its queues. If the event added to a
 // backlog while memory was full, Pace flushes burst, which may be nil, and waits until memory has been freed. A
 // publisher that is faster than the disk thus slows to the disk's speed and loses nothing. If the disk is fast, that

@@ -74,9 +74,10 @@ func (c *Client) Close() {
 	}
 }
 
-// packing is the form in which messages enter a client's queue. Exactly one field is set.
+// packing is the form in which messages enter a client's queue. Either bundle or inParcel is set.
 type packing struct {
 	bundle   *delivery.Event // encodes the messages
+	isCopy   bool            // the bundle is an event of a durable queue group
 	inParcel bool            // they join the queue's parcel
 }
 
@@ -108,6 +109,9 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, as packing, now int
 		queued, full = q.offerInParcel(r, tag, &envelope{subject: r.subject}, msgs[:took], now)
 	} else {
 		queued = q.offer(item{r.topic, as.bundle}, tag, now)
+	}
+	if as.isCopy {
+		q.noteCopy(as.bundle)
 	}
 	r.pacer.note(queued)
 	due, exhausted := c.due, s.received == s.limit
@@ -145,6 +149,7 @@ func (c *Client) Take(dst []Delivery, mark uint64) []Delivery {
 			dst = c.appendDelivery(dst, bundle)
 		}
 	}
+	q.releaseCopies()
 	if q.taken > 0 {
 		c.native.counts.delivered.Add(uint64(q.taken))
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 
@@ -114,6 +115,9 @@ type net struct {
 	open  []*stream
 	sent  map[byte]int // frames by type
 	wg    sync.WaitGroup
+	// rate limits each stream from a publisher's node, in bytes a second. 0 means no limit.
+	rate      atomic.Int64
+	sentBytes atomic.Int64 // on those streams
 }
 
 func newNet(t *testing.T, g *group) *net {
@@ -132,6 +136,10 @@ func (n *net) dial(ctx context.Context, from, to string) (Stream, error) {
 	}
 	a, b := newStreams()
 	b.wrote = func(frame []byte) {
+		n.sentBytes.Add(int64(len(frame)))
+		if rate := n.rate.Load(); rate > 0 {
+			time.Sleep(time.Duration(int64(len(frame)) * int64(time.Second) / rate))
+		}
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.sent[frame[0]]++

@@ -57,6 +57,7 @@ type flight struct {
 	owedSince  int64
 	timer      *time.Timer // calls tick at wakeAt; nil if it is not running
 	wakeAt     int64
+	throttled  bool // the sender waits for the next tick
 }
 
 func (f *flight) now() int64 { return f.sender.native.budget.Now() }
@@ -161,6 +162,10 @@ func (f *flight) finish(a *attempt, now int64) bool {
 
 // apply applies a worker's verdict. b may be nil.
 func (f *flight) apply(a *attempt, v verdict, detail []byte, b *delivery.Burst) {
+	if t := a.load.throttle; t.isActive() && v != verdictUnsent {
+		t.noteVerdict(v, f.now())
+	}
+
 	switch {
 	case v == verdictWorking && string(detail) == detailDraining:
 		f.mu.Lock()
@@ -171,12 +176,16 @@ func (f *flight) apply(a *attempt, v verdict, detail []byte, b *delivery.Burst) 
 		f.restart(a)
 	case v == verdictDone:
 		f.acknowledge(a, b)
+	case v == verdictUnsent:
+		now := f.now()
+		a.load.noteFailure(now)
+		a.load.throttle.noteRefusal(a.number, a.load.busy.Load()-1, now)
+		f.end(a, endingOf(v, detail), b)
+	case v == verdictFailed:
+		a.load.noteFailure(f.now())
+		f.end(a, endingOf(v, detail), b)
 	default:
-		e := endingOf(v, detail)
-		if v == verdictFailed || v == verdictUnsent {
-			a.load.noteFailure(f.now())
-		}
-		f.end(a, e, b)
+		f.end(a, endingOf(v, detail), b)
 	}
 }
 
@@ -277,6 +286,14 @@ func (f *flight) wakeForRepeats(now int64) {
 	}
 }
 
+// wakeSenderBy has the sender woken no later than at.
+func (f *flight) wakeSenderBy(at, now int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.throttled = true
+	f.wakeBy(at, now)
+}
+
 // wakeBy has tick called no later than at. f.mu must be held.
 func (f *flight) wakeBy(at, now int64) {
 	switch {
@@ -290,7 +307,7 @@ func (f *flight) wakeBy(at, now int64) {
 	}
 }
 
-// tick ends the attempts whose time is up, and wakes the sender for the repeats that are due.
+// tick ends the attempts whose time is up, and wakes the sender for the repeats that are due, or for a throttle.
 func (f *flight) tick() {
 	f.mu.Lock()
 	f.timer = nil
@@ -305,12 +322,13 @@ func (f *flight) tick() {
 		f.wakeBy(a.deadline+int64(timeoutSlack), now)
 	}
 	f.wakeForRepeats(now)
-	hasRepeats := len(f.repeats.members) > 0
+	wakesSender := len(f.repeats.members) > 0 || f.throttled
+	f.throttled = false // a sender that still has to wait names the time again
 	f.mu.Unlock()
 	if len(late) > 0 {
 		f.logTimeouts(len(late))
 	}
-	if hasRepeats {
+	if wakesSender {
 		f.sender.Ready(nil)
 	}
 }

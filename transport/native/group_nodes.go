@@ -14,6 +14,10 @@ type workerNode struct {
 	load    *workload
 }
 
+func (at workerNode) rank(isRepeat bool, now int64) rank {
+	return at.load.rank(isRepeat, at.members, now)
+}
+
 // workerNodes chooses among the nodes that have members of a queue group. It is not safe for concurrent use.
 type workerNodes struct {
 	list  []workerNode
@@ -57,9 +61,16 @@ func (all *workerNodes) loadOf(via *outlet) *workload {
 		node = via.node
 	}
 	if all.loads[node] == nil {
-		all.loads[node] = new(workload)
+		all.loads[node] = &workload{throttle: new(throttle)}
 	}
 	return all.loads[node]
+}
+
+// liftThrottles lets each node have a complete window again.
+func (all *workerNodes) liftThrottles() {
+	for _, load := range all.loads {
+		load.throttle.lift(load.begun.Load())
+	}
 }
 
 // freePlaces returns how many more new events and repeats the listed nodes may get. Each kind has its own places.
@@ -75,7 +86,7 @@ func (all *workerNodes) freePlaces(prefetch int) (forNew, forRepeats int) {
 // best returns the first node with the lowest rank. The list must not be empty.
 func (all *workerNodes) best(isRepeat bool, now int64) workerNode {
 	return slices.MinFunc(all.list, func(a, b workerNode) int {
-		return a.load.rank(isRepeat, a.members, now).compare(b.load.rank(isRepeat, b.members, now))
+		return a.rank(isRepeat, now).compare(b.rank(isRepeat, now))
 	})
 }
 

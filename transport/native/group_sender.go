@@ -25,11 +25,14 @@ type groupSender struct {
 	flight   flight
 	due      atomic.Bool // a burst is going to call Flush
 	unloaded atomic.Bool // an event has left memory after its attempt began
+	// watching is set once the sender is among the waitingSenders, until a new member ends that.
+	watching atomic.Bool
 
 	// Used only by the goroutine that has set running.
 	router    router
 	converter converter
 	nodes     workerNodes
+	obstacles obstacles
 	tokens    tokenSource
 	taken     []*delivery.Event
 	reply     []byte
@@ -64,17 +67,17 @@ func (s *groupSender) Ready(b *delivery.Burst) {
 		return
 	}
 	if !b.Later(s) {
-		go s.flush(true)
+		go s.flush(ownGoroutine)
 	}
 }
 
 // Flush implements [delivery.Flusher]. Its caller has a connection to serve, so it does not wait for the disk.
 func (s *groupSender) Flush() {
 	if s.needsDisk() {
-		go s.flush(true)
+		go s.flush(ownGoroutine)
 		return
 	}
-	s.flush(false)
+	s.flush(onConnection)
 }
 
 // needsDisk reports whether sending may have to read a repeat, or to wait until the spool has freed memory.
@@ -83,8 +86,20 @@ func (s *groupSender) needsDisk() bool {
 	return used > limit/8*7 || s.unloaded.Load() && s.flight.hasWaitingRepeats()
 }
 
+// takeTurn sends one step to a queue for whose room the sender has waited. It may wait for the disk.
+func (s *groupSender) takeTurn() { s.flush(inTurn) }
+
+// occasion is the kind of goroutine on which a sender runs.
+type occasion int
+
+const (
+	ownGoroutine occasion = iota
+	onConnection          // it must not wait for the disk
+	inTurn                // other senders follow on the same goroutine
+)
+
 // flush sends what the window allows, unless another goroutine is doing so.
-func (s *groupSender) flush(mayWait bool) {
+func (s *groupSender) flush(on occasion) {
 	s.due.Store(false)
 	s.mu.Lock()
 	s.again = s.running
@@ -94,10 +109,10 @@ func (s *groupSender) flush(mayWait bool) {
 	if !start {
 		return
 	}
-	s.router.wait = mayWait
-	s.send()
+	s.router.wait = on != onConnection
+	more := s.send(on)
 	s.mu.Lock()
-	again := s.again
+	again := s.again || more
 	s.running, s.again = false, false
 	s.mu.Unlock()
 	if again {
@@ -105,25 +120,32 @@ func (s *groupSender) flush(mayWait bool) {
 	}
 }
 
-// send gives out repeats and new events until no place is free or none is left.
-func (s *groupSender) send() {
+// send gives out repeats and new events until no place is free or none is left. In a turn it stops after one step, and
+// reports whether there may be more to send.
+func (s *groupSender) send(on occasion) (more bool) {
 	defer s.router.burst.Flush()
 	defer func() { clear(s.router.matches) }()
 	if v := s.native.config.Cluster.View(); v.Index != s.index && v.Graph.HasGroup(s.topic, s.group) {
 		s.index = v.Index
 		s.prefetch = v.Graph.Prefetch(s.topic, s.group)
 	}
-	if s.prefetch > 0 {
-		s.native.waitingSenders.add(s) // a new member brings places
+	if !s.watching.Load() { // a new member brings places and room
+		s.watching.Store(true)
+		s.native.waitingSenders.add(s)
+		s.nodes.liftThrottles()
 	}
 	s.findNodes()
 	if len(s.nodes.list) == 0 {
 		s.awaitWorker()
-		return
+		return false
 	}
-	for more := true; more; {
+
+	for {
 		s.sendRepeats()
 		more = s.sendNew()
+		if !more || on == inTurn {
+			return more
+		}
 	}
 }
 
@@ -149,13 +171,18 @@ func (s *groupSender) awaitWorker() {
 
 // noticeWorker follows the arrival of a member.
 func (s *groupSender) noticeWorker() {
+	s.watching.Store(false)
 	s.receiver.RetryNow()
 	s.Ready(nil)
 }
 
 // sendRepeats sends the repeats that are due.
 func (s *groupSender) sendRepeats() {
-	for _, free := s.nodes.freePlaces(s.prefetch); free > 0; free-- {
+	for _, free := s.nodes.freePlaces(s.prefetch); free > 0 && s.flight.hasWaitingRepeats(); free-- {
+		to, found := s.findTarget(true)
+		if !found {
+			return
+		}
 		p := s.flight.nextRepeat()
 		if p == nil {
 			return
@@ -166,7 +193,7 @@ func (s *groupSender) sendRepeats() {
 			s.Ready(nil)
 			return
 		}
-		s.deliver(ev, p)
+		s.deliver(ev, p, to)
 	}
 }
 
@@ -178,19 +205,27 @@ func (s *groupSender) sendNew() (more bool) {
 	if events <= 0 || bytes <= 0 {
 		return false
 	}
-	s.taken = s.receiver.Take(s.taken[:0], events, bytes)
-	for _, ev := range s.taken {
-		s.deliver(ev, nil)
+	to, found := s.findTarget(false)
+	if !found {
+		return false
+	}
+
+	events = min(events, to.room)
+	s.taken = s.receiver.Take(s.taken[:0], events, min(bytes, stepBytes))
+	for i, ev := range s.taken {
+		if i > 0 {
+			to = s.targetOfTaken()
+		}
+		s.deliver(ev, nil, to)
 	}
 	clear(s.taken)
 	return len(s.taken) == events || !s.receiver.Rest()
 }
 
-// deliver sends an event to the best node. p is nil for its first attempt.
-func (s *groupSender) deliver(ev *delivery.Event, p *repeat) {
+// deliver sends an event to a target. p is nil for its first attempt.
+func (s *groupSender) deliver(ev *delivery.Event, p *repeat, at target) {
 	n, r := s.native, &s.router
-	now := n.budget.Now()
-	at := s.nodes.best(p != nil, now)
+	now := at.chosenAt
 	a := &attempt{token: s.tokens.next(), flight: &s.flight, via: at.via, load: at.load, size: len(ev.Tail), repeat: p}
 	if p == nil {
 		a.place = &at.load.newEvents
@@ -209,10 +244,10 @@ func (s *groupSender) deliver(ev *delivery.Event, p *repeat) {
 		return
 	}
 	if at.via == nil {
-		_ = r.giveWorker(&m, bundle) // the reply subject is valid
+		_ = r.giveWorker(at.worker, &m, bundle) // the reply subject is valid
 		return
 	}
-	at.via.put(item{0, bundle}, now, r.burst)
+	at.via.putCopy(bundle, now, r.burst)
 	if at.via.closed.Load() { // possibly before the attempt was known
 		s.flight.cutOff(a)
 	}
@@ -228,7 +263,7 @@ func (s *groupSender) unload(ev *delivery.Event) *delivery.Event {
 }
 
 // release ends the use of a bundle. Unlike a publisher that must not wait, it never makes room by dropping the events of
-// others: it began below the limit, and adds at most a window.
+// others: it began below the limit, and adds at most what a queue has room for.
 func (s *groupSender) release(bundle *delivery.Event) {
 	if s.router.wait {
 		s.native.budget.Pace(bundle, s.router.burst)

@@ -56,13 +56,17 @@ func startGroupCluster(t *testing.T, nodes int, retry time.Duration) *groupClust
 }
 
 func startGroupClusterWithMemory(t *testing.T, nodes int, retry time.Duration, memory int64) *groupCluster {
+	return startGroupClusterWithBudget(t, nodes, retry, memory, 1<<30)
+}
+
+func startGroupClusterWithBudget(t *testing.T, nodes int, retry time.Duration, memory, spool int64) *groupCluster {
 	g := newGroup(t, "orders")
 	g.do(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "orders", Durable: true, Keep: time.Second, Retry: retry}})
 	g.do(t, fsm.AddGroup{Topic: "orders", Name: "billing"})
 	c := &groupCluster{net: newNet(t, g), received: map[string]int{}, acked: map[string]bool{}, setAside: map[string]bool{}, ackedAt: map[string]time.Time{}}
 	for i := range nodes {
 		n := &groupNode{spool: t.TempDir()}
-		budget := delivery.NewBudget(delivery.BudgetConfig{Memory: memory, SpoolDir: n.spool, SpoolBytes: 1 << 30, Sync: time.Second})
+		budget := delivery.NewBudget(delivery.BudgetConfig{Memory: memory, SpoolDir: n.spool, SpoolBytes: spool, Sync: time.Second})
 		if err := budget.Open(); err != nil {
 			t.Fatal(err)
 		}

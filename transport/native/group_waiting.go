@@ -2,7 +2,7 @@ package native
 
 import "sync"
 
-// waitingSenders holds the senders that a new member wakes: those that have found none, and those with a prefetch.
+// waitingSenders holds the senders that a new member wakes: those that have run since the last one came.
 // It is safe for concurrent use, and its lock comes after all others.
 type waitingSenders struct {
 	mu      sync.Mutex

@@ -222,8 +222,8 @@ func (c *Client) EndAnswers() {
 func (s *subscription) worker() *subscription { return cmp.Or(s.parent, s) }
 
 // leastBusy returns the route to the local member of a group that has the lowest rank, or nil. It chooses among equals at
-// random, and leaves out the readers and those that have refused.
-func leastBusy(matches []*subscription, group []byte, refused []*subscription, isRepeat bool, now int64) (best *subscription) {
+// random, and leaves out the readers and those for which skip returns true. skip may be nil.
+func leastBusy(matches []*subscription, group []byte, skip func(*subscription) bool, isRepeat bool, now int64) (best *subscription) {
 	var least rank
 	var equals int64
 	for _, entry := range matches {
@@ -236,7 +236,7 @@ func leastBusy(matches []*subscription, group []byte, refused []*subscription, i
 				continue
 			}
 			own := s.worker().work.rank(isRepeat, 1, now)
-			if best != nil && own.compare(least) > 0 || slices.Contains(refused, s) {
+			if best != nil && own.compare(least) > 0 || skip != nil && skip(s) {
 				continue
 			}
 			if best == nil || own != least {
@@ -252,8 +252,9 @@ func leastBusy(matches []*subscription, group []byte, refused []*subscription, i
 	return best
 }
 
-// giveWorker gives m to the least busy local member of r.group among r.matches, or else ends its attempt. bundle encodes m.
-func (r *router) giveWorker(m *Msg, bundle *delivery.Event) error {
+// giveWorker gives m to a local member of r.group among r.matches, or else ends its attempt. It tries the chosen member, unless
+// that is nil, and then the least busy. bundle encodes m.
+func (r *router) giveWorker(chosen *subscription, m *Msg, bundle *delivery.Event) error {
 	t, origin, ok := parseAnswerSubject(m.Reply)
 	if !ok {
 		return errFrame
@@ -263,14 +264,17 @@ func (r *router) giveWorker(m *Msg, bundle *delivery.Event) error {
 	}
 	now := r.native.budget.Now()
 	var refused []*subscription
-	for {
-		s := leastBusy(r.matches, r.group, refused, t.isRepeat(), now)
+	skip := func(s *subscription) bool { return slices.Contains(refused, s) || s.client.mayDropCopies() }
+	for s := chosen; ; s = nil {
+		if s == nil {
+			s = leastBusy(r.matches, r.group, skip, t.isRepeat(), now)
+		}
 		if s == nil {
 			break
 		}
 		if s.client.addJob(job{token: t, origin: r.origin, worker: s.worker(), size: len(m.Data), since: now, began: now}) {
 			s.client.queue.endLimits() // the group's window limits its events, and its sender would not learn of a drop
-			if s.client.put(s, r, []Msg{*m}, packing{bundle: bundle}, now) > 0 {
+			if s.client.put(s, r, []Msg{*m}, packing{bundle: bundle, isCopy: true}, now) > 0 {
 				return nil
 			}
 			s.client.jobs.cancel(t)
@@ -290,7 +294,7 @@ func (r *router) receiveEvent(m *Msg) error {
 	defer clear(r.matches)
 	bundle := envelope{subject: r.subject}.bundle([]Msg{*m})
 	defer r.release(bundle)
-	return r.giveWorker(m, bundle)
+	return r.giveWorker(nil, m, bundle)
 }
 
 // Workers counts the members of a queue group that subscribe to a topic, on all nodes that this one hears from. It leaves

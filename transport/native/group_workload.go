@@ -25,6 +25,7 @@ type workload struct {
 	hung   atomic.Bool  // that one has timed out
 
 	newEvents, repeats atomic.Int32 // the places that a node's attempts use
+	throttle           *throttle    // of a node
 }
 
 // begin counts an event, and returns its number.

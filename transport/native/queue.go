@@ -31,6 +31,7 @@ type item struct {
 // queue is a [delivery.Queue] with a single reader. It counts drops so that they can be reported to the reader.
 type queue struct {
 	wake         wake.Signal
+	budget       *delivery.Budget
 	totalMissed  *atomic.Uint64
 	totalRemoved *atomic.Uint64           // counts what a departed reader left behind; may equal totalMissed
 	identity     atomic.Pointer[identity] // nil until the client is known
@@ -54,6 +55,7 @@ type queue struct {
 	byTopic map[topics.ID]*tally
 	// untallied counts drops from the spool, whose topics are not known.
 	untallied uint64
+	copies    copies
 }
 
 // tally holds a queue's counters for one topic.
@@ -65,7 +67,7 @@ type tally struct {
 // newQueue returns a queue that the budget attributes to owner. Its drops are added to missed, except for the events
 // that a subscriber leaves behind. n.mu must be held.
 func (n *Native) newQueue(owner delivery.Owner, missed *atomic.Uint64) *queue {
-	q := &queue{wake: wake.NewSignal(), totalMissed: missed, totalRemoved: missed}
+	q := &queue{wake: wake.NewSignal(), budget: n.budget, totalMissed: missed, totalRemoved: missed}
 	changed := owner.Changed
 	owner.Lock, owner.Changed = &q.mu, func() {
 		q.note(0, "")
@@ -236,6 +238,7 @@ func (q *queue) close() {
 	q.countAbandoned(q.sealed().Waiting())
 	q.events.Close(delivery.Removed)
 	q.closed, q.taken = true, 0
+	q.releaseCopies()
 }
 
 // countAbandoned counts events that are dropped because the queue is closed. They count as an overflow only if the
@@ -300,6 +303,7 @@ func (q *queue) take(limit int) batch {
 		b.items, size = append(b.items, item{topics.ID(topic), ev}), size+len(ev.Tail)
 	}
 	q.items, q.missed, q.gap = b.items, 0, ""
+	q.releaseCopies()
 	return b
 }
 

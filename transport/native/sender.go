@@ -35,6 +35,15 @@ func (s *sender) put(i item, now int64, b *delivery.Burst) pressure {
 	return l
 }
 
+// putCopy is like put for an event of a durable queue group.
+func (s *sender) putCopy(bundle *delivery.Event, now int64, b *delivery.Burst) {
+	s.queue.mu.Lock()
+	s.queue.offer(item{event: bundle}, 0, now)
+	s.queue.noteCopy(bundle)
+	s.queue.mu.Unlock()
+	s.schedule(1, b)
+}
+
 // putInParcel is like put; see [queue.offerInParcel].
 func (s *sender) putInParcel(r *router, e *envelope, msgs []Msg, now int64) (pressure, *delivery.Event) {
 	s.queue.mu.Lock()
