@@ -52,6 +52,7 @@ var allowed = map[string]string{
 	"transport/trace":        "cluster/wake",
 	"transport/wire":         "transport/internal/... transport/seldom transport/socket transport/resolve cluster/wake",
 
+	"transport/internal/advice":  "topics transport/ice/proto",
 	"transport/internal/appaddr": "fsm",
 	"transport/internal/auth":    "fsm topics/access transport/certs",
 	"transport/internal/icelink": "topics transport/ice/proto",
@@ -86,7 +87,7 @@ const computation = "bufio bytes cmp compress/... crypto/sha256 encoding/... err
 
 // pure lists, for the packages that do no I/O, what they may import from outside this module.
 var pure = map[string]string{
-	"topics":               computation,
+	"topics":               computation + "regexp",
 	"topics/internal/tree": computation + "github.com/google/btree",
 	"routing":              computation + "net/netip",
 	"routing/derive":       computation,

@@ -21,12 +21,6 @@ func (d *durableRun) takeAll() []*Event { return d.subscriber().Take(nil, 5, 1<<
 
 func (d *durableRun) unsubscribe() { d.g.unsubscribe("a", "s") }
 
-// reapElsewhere removes the subscriber as another node would.
-func (d *durableRun) reapElsewhere() {
-	r := d.subscriber()
-	d.g.Commit(fsm.Reap{Verdicts: []fsm.Verdict{{Topic: r.topic, Identity: r.id, Serial: r.serial}}})
-}
-
 // restartAfter stops the node, changes its disk or the state, and starts it again.
 func (d *durableRun) restartAfter(change func()) {
 	d.Suspend()
@@ -34,14 +28,6 @@ func (d *durableRun) restartAfter(change func()) {
 	change()
 	d.disk.SyncAll()
 	d.cutPower()
-}
-
-// restartIn restarts the node with a changed view.
-func (d *durableRun) restartIn(change func(*fsm.View)) {
-	g, v := &replayingGroup{fakeGroup: d.g}, *d.g.View()
-	change(&v)
-	g.shown.Store(&v)
-	d.syncedRun = startOn(d.t, g, d.budget.config, d.disk.Crash(nil))
 }
 
 // handOverAfter changes the state while the backlog is on its way to another node.

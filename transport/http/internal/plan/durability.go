@@ -90,8 +90,8 @@ func (t Transition) policyWarnings() (all []string) {
 				"has expired, is now removed after %s", was.KeepText(), is.Pattern, fsm.DurationText(is.Grace())))
 		}
 		if is.Retry == 0 && was.Retry > 0 {
-			all = append(all, "this ends --retry for "+is.Pattern+"; an event is now dropped if an Ice subscriber throws an exception, "+
-				"and repeated without end if a queue group's workers keep failing on it")
+			all = append(all, "this ends --retry for "+is.Pattern+"; an event now fails at an Ice subscriber's first exception, "+
+				"and is repeated without end if a queue group's workers keep failing on it")
 		}
 		if was.Receipts && !is.Receipts {
 			all = append(all, "this ends --receipts for "+is.Pattern+"; a publisher that waits for a receipt, as js.Publish does, "+

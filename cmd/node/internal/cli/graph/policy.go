@@ -33,9 +33,9 @@ says so, and the shortest --max-age and the longest --keep and --retry apply.`,
 			Long: `Add or replace the policy of a pattern. With --durable, a publish is acknowledged
 once it is on the node's disk, and each queue group, Ice subscriber and link
 then gets it at least once. Events are not replicated: they wait while their node
-is down, and are lost with its disk. Without --retry, an event is dropped if an Ice
-subscriber throws an exception, and repeated without end if a group's workers fail
-on it. Settings that are not given return to their defaults.
+is down, and are lost with its disk. Without --retry, an event is set aside if an
+Ice subscriber throws an exception, and repeated without end if a group's workers
+call Nak on it. Settings that are not given return to their defaults.
 
 Without --keep, links and named subscribers stay until you remove them. A
 subscriber whose identity is a UUID cannot return, and is kept for an hour.
