@@ -108,6 +108,7 @@ const referenceHead = `# The command line
 %s
 
 Flags may appear anywhere. Put arguments that begin with a dash after ` + "`--`" + `; negative numbers need no separator.
+A flag that takes one value refuses a second, different one. Only for a node's flags, the connection flags and switches does the last one count.
 These commands also work in the shell of %s: %s.
 
 ## Shared flags

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -36,6 +37,7 @@ type Spec struct {
 	Local         bool // contacts no node
 	SingleNode    bool // acts on a particular node, so it never fails over
 	Shell         bool // is also available in floe admin
+	NodeFlags     bool // its flags are a node's settings, so a later value overrides an earlier one
 	OwnSettings   bool // reads the environment and --config itself
 	LoadsLate     bool // loads its credentials itself, once it knows that it needs a node
 	ArgsChange    bool // reads without arguments, and makes a change with them
@@ -100,12 +102,22 @@ func LaterArg(i int) bool { return i > 0 }
 // AddrOfOne is the help of --addr for single-node commands.
 const AddrOfOne = "HTTP address `HOST[:PORT]` of the node; or a list of any nodes, among which ID is looked up"
 
+// connectionFlags select a node and the credentials for it. A later value overrides an earlier one, such as that of a
+// wrapper script.
+var connectionFlags = []string{"addr", "ice-config", "token-file", "tls-ca", "tls-cert", "tls-key", "timeout"}
+
 // AddFlags adds a command's flags. If shared is true, it also adds the connection flags, which commands in the shell
-// inherit from floe admin instead.
+// inherit from floe admin instead. Apart from those and a node's flags, none lets a repeat replace its value.
 func (c *Spec) AddFlags(flags *pflag.FlagSet, shared bool) {
 	if c.Flags != nil {
 		c.Flags(flags)
 	}
+	flags.VisitAll(func(f *pflag.Flag) {
+		if !c.NodeFlags && !slices.Contains(connectionFlags, f.Name) {
+			flagvalue.RefuseRepeats(f)
+		}
+	})
+
 	if c.HasJSON {
 		flags.Bool("json", false, "print JSON")
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/routing"
 )
 
@@ -27,6 +28,11 @@ func Suggestion(near []string) string {
 
 // FlagError converts a flag parsing error to a usage error, and suggests similar flags for an unknown one.
 func FlagError(flags *pflag.FlagSet, err error) error {
+	// pflag's message would show the value, which may be a secret.
+	if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok && errors.Is(err, flagvalue.ErrRepeated) {
+		return Usagef("--%s takes one value, and was given two; remove one, or run the command once for each", bad.GetFlag().Name)
+	}
+
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
 		return Usagef("%v", err)

@@ -206,6 +206,9 @@ func ContextOf(c *command.Call) (map[string]string, error) {
 		if !ok || key == "" {
 			return nil, command.Usagef("--context %q is not KEY=VALUE", pair)
 		}
+		if earlier, twice := out[key]; twice && earlier != v {
+			return nil, command.Usagef("--context gives the key %q two values; remove one", key)
+		}
 		out[key] = v
 	}
 	if !c.Flags.Changed("cost") {

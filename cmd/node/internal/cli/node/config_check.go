@@ -39,7 +39,7 @@ func ConfigCommands() []*command.Spec {
 		"floe config check /etc/icestorm/config --IceStorm.TopicManager.Endpoints='tcp -p 9999'"
 	return []*command.Spec{
 		{Name: "config", Short: "check a configuration file of floe, IceBox or IceStorm", Example: example},
-		{Name: "check", Parent: "config", Args: "[FILE...]", Max: -1, Local: true, HasJSON: true, OwnSettings: true,
+		{Name: "check", Parent: "config", Args: "[FILE...]", Max: -1, Local: true, HasJSON: true, OwnSettings: true, NodeFlags: true,
 			Short: "check floe's TOML file, or print what floe does with each Ice property",
 			Long:  configCheckHelp, Flags: hiddenStartFlags, Example: example, Run: runConfigCheck},
 	}

@@ -15,7 +15,7 @@ import (
 func expandHome(f *pflag.Flag, std command.Process) error {
 	kind, _ := pflag.UnquoteUsage(f)
 	isPath := f.Name == "data" || strings.HasPrefix(kind, "FILE") || strings.HasPrefix(kind, "DIR")
-	path, isText := f.Value.(*flagvalue.Checked)
+	path, isText := flagvalue.Underlying(f).(*flagvalue.Checked)
 	if !isPath || !isText || !strings.HasPrefix(path.Text+"/", "~/") {
 		return nil
 	}

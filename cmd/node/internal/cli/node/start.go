@@ -35,7 +35,7 @@ and saves the rest for the next start.`
 // StartCommands returns floe start.
 func StartCommands() []*command.Spec {
 	return []*command.Spec{
-		{Name: "start", Local: true,
+		{Name: "start", Local: true, NodeFlags: true,
 			Short:   "start a node",
 			Long:    startHelp,
 			Flags:   startFlags,

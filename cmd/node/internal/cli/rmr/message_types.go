@@ -54,5 +54,5 @@ func ResolveType(ctx context.Context, s *command.Session, c *command.Call, flag 
 	if !known {
 		return command.Usagef("--%s: no message type is named %q%s", flag, name, command.DidYouMean(name, maps.Keys(numbers)))
 	}
-	return c.Flags.Set(flag, strconv.Itoa(int(number)))
+	return flagvalue.Underlying(c.Flags.Lookup(flag)).Set(strconv.Itoa(int(number)))
 }
