@@ -21,6 +21,14 @@ func ControlAddress(endpoint string) string {
 	return net.JoinHostPort(host, ControlPort)
 }
 
+// ListenerAddress returns an address for [View.Listeners]. It adds [ControlPort] if the address has no port.
+func ListenerAddress(address string) string {
+	if _, _, err := net.SplitHostPort(address); err != nil {
+		return ControlAddress(address)
+	}
+	return address
+}
+
 // ChangeListeners edits [View.Listeners]. Adding a listed address is a no-op, and removing an unlisted one is refused.
 type ChangeListeners struct {
 	Add    []string `codec:"a,omitempty"`

@@ -21,7 +21,7 @@ type Change struct {
 	// ByNode is true if a node made the change without a client request.
 	ByNode bool `codec:"n,omitempty"`
 	// Name is the subject of an op that changes neither the graph nor the routes, such as a node id or token name.
-	// For a batch, it describes the changes of policies, clusters and grants.
+	// For a batch, it describes the changes of policies, clusters, grants, the relay and RMR listeners.
 	Name string `codec:"a,omitempty"`
 	// Was is the target index of a revert, or 0 for any other change.
 	Was uint64 `codec:"w,omitempty"`
@@ -125,6 +125,15 @@ func (k Kind) RemovesByName() bool {
 func (c *Change) OfContent() bool {
 	return c.Cut || c.Kind == KindCommitRestore ||
 		len(c.Topics)+len(c.Links)+len(c.Subscriptions)+len(c.Prefetches)+len(c.Routes)+len(c.MEIDs) > 0
+}
+
+// OutlastsRevert reports whether a client has changed something for which the history has only a description, and no
+// earlier value, such as a policy or the relay. It does not consider subscriptions.
+func (c *Change) OutlastsRevert() bool {
+	if c.ByNode || c.Kind == KindTakeOver {
+		return false
+	}
+	return c.Name != "" || c.Kind.spec().text != ""
 }
 
 // Touches reports whether the change involves the topic. If Cut is set, it may miss some topics.

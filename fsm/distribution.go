@@ -69,6 +69,20 @@ func (r Relay) with(on bool, mtype *int32) Relay {
 	}
 }
 
+// OpsTo returns the ops that turn r into want. If the two have the same default, the ops concern only the types that differ.
+func (r Relay) OpsTo(want Relay) (ops []Op) {
+	if r.All != want.All {
+		ops = append(ops, SetRelay{On: want.All})
+		r = Relay{All: want.All}
+	}
+	for _, mtype := range union(r.Except, want.Except) {
+		if on := want.On(mtype); on != r.On(mtype) {
+			ops = append(ops, SetRelay{On: on, MType: &mtype})
+		}
+	}
+	return ops
+}
+
 // TableVersion returns the version of the table that apps receive and acknowledge: the index of the last change to the
 // routes or to the [Distribution].
 func (v *View) TableVersion() uint64 { return max(v.Routes.Version, v.Distribution.Version) }

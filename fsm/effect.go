@@ -32,6 +32,10 @@ func (e *effect) isNoOp(op Op) bool {
 
 func (e *effect) sameSettings() bool {
 	a, b := e.before, e.after
+	sameRMR := a.Distribution.Relay.Equal(b.Distribution.Relay) && slices.Equal(a.Listeners, b.Listeners)
+	if a.Version >= Version12 && !sameRMR {
+		return false
+	}
 	return slices.Equal(a.Policies, b.Policies) && a.Grants == b.Grants && reflect.DeepEqual(a.Clusters, b.Clusters)
 }
 

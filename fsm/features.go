@@ -100,6 +100,7 @@ const (
 	//     cluster has this version
 	//   - durable policies without a limit ([Policy.Unlimited])
 	//   - the end of the record of ended policies; the peer call backlog.outlasting tells of their backlogs instead
+	//   - the relay and the RMR listeners of a batch in the history
 	Version12 = 12
 
 	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.

@@ -127,8 +127,8 @@ func (d *draft) addToHistory(before *View, c Command, index uint64) {
 	}
 	change := ChangeOf(op)
 	change.Index, change.Time, change.From = index, c.Time, c.From
-	if change.Kind == KindBatch && before.Version < Version6 {
-		change.Name = "" // as older binaries record it
+	if b, ok := op.(Batch); ok && before.Version < ProgramVersion {
+		change.Name = settingChanges(b, before.Version) // as older binaries record it
 	}
 	e := effect{change: change, before: before, after: &d.View, budget: maxChange}
 	e.graph(op)
@@ -148,7 +148,7 @@ func ChangeOf(op Op) *Change {
 	if spec.subject != nil {
 		c.Name = spec.subject(op)
 	} else if b, ok := op.(Batch); ok {
-		c.Name = settingChanges(b)
+		c.Name = settingChanges(b, ProgramVersion)
 	}
 	return c
 }

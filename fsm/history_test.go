@@ -345,3 +345,21 @@ func TestRevertToAnyIndex(t *testing.T) {
 		}
 	})
 }
+
+func TestHistoryHasRelayAndListenersOfABatchFromVersion12(t *testing.T) {
+	batch := fsm.Batch{Ops: []fsm.Op{fsm.SetRelay{On: true}, fsm.ChangeListeners{Add: []string{"h:1"}}}}
+	for version, want := range map[uint32]string{fsm.Version11: "", fsm.Version12: "relay on, RMR listeners: add h:1"} {
+		n := nodeAt(version)
+		index := n.View().Index
+		n.must(t, batch, batch) // the second has no effect
+
+		var got string
+		changes, _ := n.View().History.After(index)
+		for _, c := range changes {
+			got += c.Name
+		}
+		if got != want || want == "" && len(changes) > 0 {
+			t.Errorf("version %d: %d changes, %q", version, len(changes), got)
+		}
+	}
+}

@@ -9,8 +9,8 @@ import (
 )
 
 // Inverse returns the ops that undo a batch, however large it is. after is what [View.Simulate] returned for the batch.
-// The ops restore topics, links, subscriptions, prefetches, loaded routes, MEIDs, clusters, policies and the effects of
-// [ChangeAccess]. Removals precede additions, so that no limit is exceeded in between.
+// The ops restore topics, links, subscriptions, prefetches, loaded routes, MEIDs, clusters, policies, the relay, the RMR
+// listeners and the effects of [ChangeAccess]. Removals precede additions, so that no limit is exceeded in between.
 func (v *View) Inverse(b Batch, after *View) []Op {
 	var ops, last []Op
 	for _, op := range slices.Backward(b.Ops) {
@@ -25,7 +25,16 @@ func (v *View) Inverse(b Batch, after *View) []Op {
 	if blocks := inverseRoutes(v.Routes.Loaded, after.Routes.Loaded); len(blocks) > 0 {
 		last = append(last, ChangeRoutes{Blocks: blocks})
 	}
-	return slices.Concat(ops, v.inverseGraph(b, after), last)
+	return slices.Concat(ops, v.inverseRMR(after), v.inverseGraph(b, after), last)
+}
+
+// inverseRMR returns the ops that bring back the relay and the listeners of v.
+func (v *View) inverseRMR(after *View) []Op {
+	ops := after.Distribution.Relay.OpsTo(v.Distribution.Relay)
+	if !slices.Equal(v.Listeners, after.Listeners) {
+		ops = append(ops, ChangeListeners{Add: without(v.Listeners, after.Listeners), Remove: without(after.Listeners, v.Listeners)})
+	}
+	return ops
 }
 
 // inverseSetting returns the op that undoes a change of a cluster, a policy or the grants, and nil for any other.

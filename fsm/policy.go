@@ -249,13 +249,12 @@ func (v *View) visiblePolicies(p *access.Permissions) []Policy {
 	})
 }
 
-// settingChanges describes the first few changes of policies, clusters and grants in a batch, for the history.
-func settingChanges(b Batch) string {
+// settingChanges describes the first few changes of settings in a batch, for the history.
+func settingChanges(b Batch, version uint32) string {
 	const most = 20
 	var texts []string
 	for _, op := range b.Ops {
-		switch spec := op.Kind().spec(); op.Kind() {
-		case KindSetPolicy, KindDropPolicy, KindSetCluster, KindDropCluster, KindChangeAccess:
+		if spec := op.Kind().spec(); op.Kind().isNamedInBatch(version) {
 			texts = append(texts, fmt.Sprintf(spec.text, spec.subject(op)))
 		}
 	}
@@ -263,6 +262,17 @@ func settingChanges(b Batch) string {
 		texts = append(texts[:most], fmt.Sprintf("change %d more settings", len(texts)-most))
 	}
 	return strings.Join(texts, ", ")
+}
+
+// isNamedInBatch reports whether, at a cluster version, the history describes an op of this kind that is part of a batch.
+func (k Kind) isNamedInBatch(version uint32) bool {
+	switch k {
+	case KindSetPolicy, KindDropPolicy, KindSetCluster, KindDropCluster, KindChangeAccess:
+		return version >= Version6
+	case KindSetRelay, KindChangeListeners:
+		return version >= Version12
+	}
+	return false
 }
 
 // setsPolicyOf reports whether the change set or removed a policy that matches a topic.

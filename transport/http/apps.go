@@ -2,7 +2,6 @@ package http
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"slices"
 
@@ -179,9 +178,7 @@ func (s *appService) changeListeners(ctx context.Context, r *http.Request, op fs
 // withControlPort adds the default port to the addresses that have none.
 func withControlPort(addresses []string) []string {
 	for i, address := range addresses {
-		if _, _, err := net.SplitHostPort(address); err != nil {
-			addresses[i] = fsm.ControlAddress(address)
-		}
+		addresses[i] = fsm.ListenerAddress(address)
 	}
 	return addresses
 }

@@ -165,6 +165,7 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Re
 	}
 	out := describeRevert(v, batch)
 	out.To, out.Seen, out.Index, out.Applied = req.To, seen, v.Index, !req.Check
+	out.Warnings = plan.NotReverted(v, req.To, batch)
 	if len(batch.Ops) == 0 {
 		return out, nil
 	}
@@ -174,7 +175,8 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Re
 		return api.Reverted{}, err
 	}
 	harm := s.planner.harm(ctx, all, tried.After(), nil)
-	out.Losses, out.Warnings = harm.Losses, harm.Warnings
+	out.Losses = harm.Losses
+	out.Warnings = slices.Concat(harm.Warnings, out.Warnings)
 	if req.Check {
 		return out, nil
 	}

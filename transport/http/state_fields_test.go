@@ -117,15 +117,15 @@ var stateFields = map[string]string{
 	"App.Name":              "snapshot digest restore",
 	"App.Node":              "snapshot digest restore",
 	"App.Serial":            "snapshot digest restore",
-	"View.Listeners":        "snapshot digest restore",
+	"View.Listeners":        "snapshot digest restore export",
 	"Distribution.Copy":     "snapshot restore",
 	"Distribution.Dead":     "snapshot digest restore",
 	"Distribution.Out":      "snapshot digest restore",
 	"Distribution.Standby":  "snapshot digest restore",
 	"Distribution.Switched": "snapshot",
 	"Distribution.Version":  "snapshot",
-	"Relay.All":             "snapshot digest restore",
-	"Relay.Except":          "snapshot digest restore",
+	"Relay.All":             "snapshot digest restore export",
+	"Relay.Except":          "snapshot digest restore export",
 	"File.Applied":          "snapshot restore",
 	"File.Name":             "snapshot restore",
 	"FileCopy.Modified":     "snapshot restore",
@@ -161,6 +161,50 @@ var stateFields = map[string]string{
 	"Recency.Index":           "snapshot",
 	"Recency.Narrowed":        "snapshot",
 	"Recency.Related":         "snapshot",
+}
+
+// notConfiguration lists what a client's command can change although floe export omits it, by record or by field, with the
+// reason. Any other such field must have the word export.
+var notConfiguration = map[string]string{
+	"Token":      "tokens are secrets",
+	"Revocation": "scripts cannot express revocations, and the export warns of them",
+
+	"Subscription.ByAdmin":   "subscriptions belong to their clients",
+	"Subscription.Identity":  "subscriptions belong to their clients",
+	"Subscription.Owner":     "subscriptions belong to their clients",
+	"Subscription.Proxy":     "subscriptions belong to their clients",
+	"Subscription.TakenOver": "subscriptions belong to their clients",
+	"Setting":                "the QoS of a subscription",
+	"Credential":             "the certificates of a subscription",
+
+	"Distribution.Standby": "a step of a migration or rehearsal, which an old export must not repeat",
+	"Routes.Facts":         "the RIC's managers supply the inventory",
+	"App":                  "applications register themselves, or follow from the listeners and the inventory",
+
+	"Peer.Gateways": "learned from the other cluster",
+	"Peer.Instance": "learned from the other cluster",
+	"Remote.Topic":  "learned from the other cluster",
+
+	"Topic.From":   "follows from the links",
+	"Routes.Gone":  "follows from the changes of MEIDs",
+	"Routes.union": "follows from the loaded and derived routes",
+
+	"AccessIndexes":         "bookkeeping",
+	"Distribution.Switched": "bookkeeping",
+	"Distribution.Version":  "bookkeeping",
+	"Graph.Serial":          "bookkeeping",
+	"Link.Serial":           "bookkeeping",
+	"Routes.LoadedAt":       "bookkeeping",
+	"Routes.Version":        "bookkeeping",
+	"Routes.loads":          "bookkeeping",
+	"Subscription.Serial":   "bookkeeping",
+	"Topic.ID":              "bookkeeping",
+	"View.History":          "bookkeeping",
+	"View.Index":            "bookkeeping",
+	"View.UserChanges":      "bookkeeping",
+	"View.accessChangedAt":  "bookkeeping",
+	"View.automaticChanges": "bookkeeping",
+	"View.destroyed":        "bookkeeping",
 }
 
 var iceTopic = proto.NewProxy(proto.Identity{Name: "topic.x", Category: "Ice"})
@@ -269,6 +313,24 @@ func stateCommands() []fsm.Op {
 	}
 }
 
+// laterCommands has the kinds of command that clients can request and that stateCommands lacks, mostly because they remove
+// a value.
+func laterCommands() []fsm.Op {
+	return []fsm.Op{
+		fsm.CommitRoutes{Load: 1, Parts: 1},
+		fsm.Unlink{From: "a", Target: topics.Identity(iceTopic.Identity)},
+		fsm.Unsubscribe{Topic: "a", Identity: topics.Identity{Name: "s", Category: "c"}},
+		fsm.DropGroup{Topic: "a", Name: "g"},
+		fsm.DropPolicy{Pattern: "a"},
+		fsm.DestroyTopic{Name: "a"},
+		fsm.ReplaceCluster{Cluster: fsm.Peer{Name: "east", ID: "c10", Instance: "East2", Addresses: []string{"h:3"}}},
+		fsm.DropCluster{Name: "east"},
+		fsm.ChangeAccess{Default: "allow"},
+		fsm.DropGrant{Who: "cert:a"},
+		fsm.DropToken{Name: "ci"},
+	}
+}
+
 // setBookkeeping gives a value to the fields that only a longer history of the cluster sets.
 func setBookkeeping(v *fsm.View) {
 	v.Servers = []fsm.Server{{ID: "n1", Voter: true}}
@@ -304,6 +366,35 @@ func TestEveryFieldOfTheStateIsTreatedAsItsRowSays(t *testing.T) {
 		if want := stateContainers[name]; got != want {
 			t.Errorf("%s has the fields %q, not %q; if one holds new state, add that to openState", name, got, want)
 		}
+	}
+}
+
+func TestEveryFieldThatACommandChangesIsExportedOrListed(t *testing.T) {
+	treated, _ := tryStateFields(t)
+	changedBy, tried := fieldsChangedByClients(t)
+
+	// These have no effect of their own: they hold other commands, or bring a complete state.
+	tried = append(tried, fsm.KindBatch, fsm.KindRevert, fsm.KindCommitRestore)
+	for _, kind := range fsm.Asked() {
+		if !slices.Contains(tried, kind) {
+			t.Errorf("clients can request commands of kind %d; add one to stateCommands or laterCommands", kind)
+		}
+	}
+
+	unused := maps.Clone(notConfiguration)
+	for _, name := range slices.Sorted(maps.Keys(changedBy)) {
+		if slices.Contains(treated[name], "export") {
+			continue
+		}
+		record, _, _ := strings.Cut(name, ".")
+		if notConfiguration[name] == "" && notConfiguration[record] == "" {
+			t.Errorf("%T changes %s, which an export omits; export it, or give the reason in notConfiguration", changedBy[name], name)
+		}
+		delete(unused, name)
+		delete(unused, record)
+	}
+	for name := range unused {
+		t.Errorf("notConfiguration has %s, which is exported, or which no client changes", name)
 	}
 }
 

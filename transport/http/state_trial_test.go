@@ -349,3 +349,25 @@ func tryStateFields(t *testing.T) (words map[string][]string, containers map[str
 	}
 	return words, openView(v).walk().containers
 }
+
+// fieldsChangedByClients returns, for each field that a client's command changes, one such command. It also returns the
+// kinds of command that it has tried.
+func fieldsChangedByClients(t *testing.T) (changedBy map[string]fsm.Op, tried []fsm.Kind) {
+	s := newTrialState(t, "c0")
+	changedBy = map[string]fsm.Op{}
+	for _, op := range slices.Concat(stateCommands(), laterCommands()) {
+		before := fieldValues(s.View())
+		s.do(op)
+		if fsm.OriginOf(op) != fsm.OriginClient {
+			continue
+		}
+
+		tried = append(tried, op.Kind())
+		for name, value := range fieldValues(s.View()) {
+			if value != before[name] {
+				changedBy[name] = op
+			}
+		}
+	}
+	return changedBy, tried
+}

@@ -38,7 +38,7 @@ type ApplyFiles struct {
 	Files []File `json:"files"`
 	// Prune removes what the files do not name, of each kind that they contain.
 	Prune bool `json:"prune,omitempty"`
-	// Only limits Prune to these kinds: topics, links, groups, meids, clusters, policies or grants.
+	// Only limits Prune to these kinds: topics, links, groups, meids, clusters, policies, grants, relay or listeners.
 	Only []string `json:"only,omitempty"`
 	// Match limits Prune to the topics that match one of these NATS patterns, and to their outgoing links and groups.
 	Match []string `json:"match,omitempty"`

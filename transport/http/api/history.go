@@ -82,7 +82,8 @@ type Reverted struct {
 	Removed []string `json:"removed"`
 	Added   []string `json:"added"`
 	// Losses lists the subscribers and backlogs that go.
-	Losses   []Loss   `json:"losses,omitempty"`
+	Losses []Loss `json:"losses,omitempty"`
+	// Warnings also name the later changes that stay, such as those of policies or the relay.
 	Warnings []string `json:"warnings,omitempty"`
 	// Applied is true if the changes were made, or if none were needed.
 	Applied bool `json:"applied"`

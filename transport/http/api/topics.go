@@ -143,7 +143,7 @@ type Applied struct {
 	Applied bool `json:"applied"`
 	// Index is the Raft index that the response reflects.
 	Index uint64 `json:"index"`
-	// Removed and Added are lines of an export: clusters, policies, grants, routes and MEIDs.
+	// Removed and Added are lines of an export: clusters, policies, grants, the relay, RMR listeners, routes and MEIDs.
 	Removed []string `json:"removed,omitempty"`
 	Added   []string `json:"added,omitempty"`
 	// Routes is set if routes or MEIDs were changed.

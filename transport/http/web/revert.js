@@ -22,9 +22,9 @@ export function revertForm(page) {
     try {
       const would = (await call('POST', '/v1/revert', {}, { to: index, check: true })).data;
       const lines = [...consequences(would).map((line) => ['del', line]), ...graph(would.graph)];
-      const n = lines.length + would.removed.length + would.added.length;
+      const n = would.graph.length + would.removed.length + would.added.length;
       fill(said, el('p', {}, n ? `Reverting to index ${index}: ${plural(would.graph.length, 'change')} of topics and links, ${plural(would.removed.length, 'record')} removed, ${plural(would.added.length, 'record')} added.` : 'Nothing would change.'),
-        n ? changes(would, lines) : null);
+        n || lines.length ? changes(would, lines) : null);
       compared = { to: index, seen: would.seen };
       revert.disabled = n === 0;
     } catch (e) {

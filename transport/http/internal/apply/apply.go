@@ -189,6 +189,7 @@ func IsConflict(err error) bool {
 		return false
 	}
 	stale := slices.Contains(alreadyDone, refused.Kind) || refused.Kind == topics.ErrLinkExists || refused.Kind == fsm.ErrInUse
+	stale = stale || refused.Kind == fsm.ErrRoutes // a listener that another client has removed
 	return refused.Part > 0 && stale || refused.Kind == fsm.ErrRoutesChanged
 }
 

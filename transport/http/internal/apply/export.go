@@ -33,6 +33,7 @@ func Export(v *fsm.View, withGrants bool) api.Export {
 	out.Files = append(out.Files, exportRoutes(v.Routes.Loaded)...)
 	add("clusters.txt", "clusters none", clusterLines(v))
 	add("policies.txt", "policy none", policyLines(v))
+	add("rmr.txt", "", rmrLines(v))
 	if withGrants {
 		add("access.txt", "", accessLines(v))
 		if n := len(v.Grants.Policy().Revoked); n > 0 {
@@ -97,9 +98,9 @@ func exportGraph(v *fsm.View) api.Export {
 	return out
 }
 
-// settingLines returns the commands that recreate the clusters, policies and grants.
+// settingLines returns the commands that recreate the clusters, policies, relay, RMR listeners and grants.
 func settingLines(v *fsm.View) []string {
-	return slices.Concat(clusterLines(v), policyLines(v), accessLines(v))
+	return slices.Concat(clusterLines(v), policyLines(v), relayLines(v.Distribution.Relay), listenerLines(v), accessLines(v))
 }
 
 func clusterLines(v *fsm.View) (lines []string) {

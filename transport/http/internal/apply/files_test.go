@@ -23,6 +23,7 @@ func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 	want := apitest.Files("graph.txt", "create A\ncreate B\ncreate lab.x\ncreate lab.y\nlink A B 1\nlink A east/X 3\nlink A lab.x 0\nlink lab.x lab.y 0\n",
 		"groups.txt", "group none\n", "routes.txt", routeToB, "meids.txt", twoMEIDs, "clusters.txt", "clusters add east h1:1,h2:7400\n",
 		"policies.txt", `policy set "a;\"b.>" --durable`+"\n",
+		"rmr.txt", "routes relay off\nroutes listeners none\n",
 		"access.txt", "access default allow\naccess grant 10.0.0.1/32 --subscribe A\naccess grant token:ci --publish \"a.*\" --publish b\n")
 	configured(t).wantExport(t, want.Files)
 	w := newFixture(t)
@@ -219,14 +220,14 @@ func TestFilesNeedTheRoleAndGrantOfTheirKind(t *testing.T) {
 	w := configured(t)
 	w.addTokens()
 	w.refuses(t, apitest.Files("a", "access default allow"), "need the role cluster", "Authorization", "Bearer operator")
-	for _, text := range []string{"clusters none", "policy none", routeToB, "create other"} {
+	for _, text := range []string{"clusters none", "policy none", "routes relay off", "routes listeners none", routeToB, "create other"} {
 		w.refuses(t, apitest.Files("f", text), "forbidden", "Authorization", "Bearer team")
 	}
 	links := api.LinkChanges{Changes: []api.Change{{Op: "link", From: "lab.y", To: "lab.x"}, {Op: "link", From: "lab.y", To: "B"}}}
 	if body := w.Send(t, "POST", "/v1/links/batch", links, "Authorization", "Bearer team").Body.String(); !strings.HasPrefix(body, `[{},{"error":{"kind":"forbidden"`) {
 		t.Errorf("a batch of links: %s", body)
 	}
-	for token, hidden := range map[string][]string{"operator": {"access.txt"}, "team": {"create A", "east", "routes.txt"}} {
+	for token, hidden := range map[string][]string{"operator": {"access.txt"}, "team": {"create A", "east", "routes.txt", "rmr.txt"}} {
 		body := w.Send(t, "GET", "/v1/export", "", "Authorization", "Bearer "+token).Body.String()
 		if !strings.Contains(body, "create lab.x") || slices.ContainsFunc(hidden, func(s string) bool { return strings.Contains(body, s) }) {
 			t.Errorf("%s exports %s", token, body)
@@ -246,6 +247,7 @@ func TestApplyWarnsOfCommentsThatBecomeTopics(t *testing.T) {
 
 func FuzzCheckFiles(f *testing.F) {
 	for _, seed := range []string{"create A; link A e/B 1", "clusters add e h; policy set a --durable", routeOut,
+		"routes relay on; routes relay off --mtype RIC_ALARM --mtype 1; routes listeners add h [::1]:2; routes listeners none",
 		"access grant anonymous --publish a; access default deny", "floe-undo 1 id\nAYADgaFuoUE=\nend\n"} {
 		f.Add(seed)
 	}
@@ -262,7 +264,7 @@ func TestEmptyFileOfAnExportStandsForItsOwnKind(t *testing.T) {
 	w := configured(t)
 	w.ApplyFiles(t, apitest.Pruning(apitest.Files("g", "create A B")))
 	for name, kind := range map[string]string{"meids.txt": "meids", "policies.txt": "policies", "access.txt": "grants",
-		"clusters.txt": "clusters", "routes.txt": "", "site.rt": ""} {
+		"clusters.txt": "clusters", "routes.txt": "", "site.rt": "", "rmr.txt": ""} {
 		for _, req := range []api.ApplyFiles{apitest.Files("d/"+name, ""), apitest.Files("d/graph.txt", "create A B", "d/"+name, "")} {
 			if got := w.ApplyFiles(t, apitest.Checking(req)); got.Plan != "none" || len(got.Warnings) != 1 {
 				t.Errorf("%s without pruning: %+v", name, got)

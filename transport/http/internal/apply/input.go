@@ -126,6 +126,7 @@ func (d *desired) addEmpty(f *inputFile) {
 	case name == "meids.txt":
 		d.routeFiles = append(d.routeFiles, &inputFile{name: f.name, text: "meid_map|start\nmeid_map|end|0\n"})
 	case name == "routes.txt", path.Ext(name) == ".rt": // routes are replaced by a table, and never pruned
+	case name == "rmr.txt": // it may be a user's own file, from before exports had one
 	case f.alone, strings.HasPrefix(name, "graph"):
 		f.emptyGraph, d.hasGraph = true, true
 	}
@@ -150,9 +151,11 @@ func (d *desired) add(at place, c script.Command) (err error) {
 		err = d.addGroup(at, words[1:])
 	case "access":
 		err = d.addAccess(at, words[1:])
+	case "routes":
+		err = d.addRoutesCommand(at, words[1:])
 	default:
 		err = fmt.Errorf("%.100q is not allowed in a graph script, which holds create and link commands, "+
-			"or clusters, policy, group and access%s", words[0], commentHint(words[0]))
+			"or clusters, policy, group, access and routes%s", words[0], commentHint(words[0]))
 	}
 	if err != nil {
 		return lineError(at.line, err.Error())

@@ -24,16 +24,18 @@ import (
 
 // The kinds of things that can be pruned.
 const (
-	kindTopics   = "topics"
-	kindLinks    = "links"
-	kindGroups   = "groups"
-	kindMEIDs    = "meids"
-	kindClusters = "clusters"
-	kindPolicies = "policies"
-	kindGrants   = "grants"
+	kindTopics    = "topics"
+	kindLinks     = "links"
+	kindGroups    = "groups"
+	kindMEIDs     = "meids"
+	kindClusters  = "clusters"
+	kindPolicies  = "policies"
+	kindGrants    = "grants"
+	kindRelay     = "relay"
+	kindListeners = "listeners"
 )
 
-var pruneKinds = []string{kindTopics, kindLinks, kindMEIDs, kindClusters, kindPolicies, kindGrants, kindGroups}
+var pruneKinds = []string{kindTopics, kindLinks, kindMEIDs, kindClusters, kindPolicies, kindGrants, kindGroups, kindRelay, kindListeners}
 
 // matchedKinds are the kinds that a pattern of topics can select.
 var matchedKinds = []string{kindTopics, kindLinks, kindGroups}

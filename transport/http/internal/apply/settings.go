@@ -16,12 +16,13 @@ import (
 	"floe/transport/http/api"
 )
 
-// desiredSettings holds the clusters, policies and grants of scripts. A map is nil if no command is of its kind.
+// desiredSettings holds the clusters, policies, grants and RMR settings of scripts. A map is nil if no command is of its kind.
 type desiredSettings struct {
 	clusters      map[string]setting[fsm.Peer]
 	policies      map[string]setting[fsm.Policy]
 	grants        map[string]setting[access.Grant]
 	accessDefault string
+	desiredRMR
 }
 
 type setting[T any] struct {
@@ -130,7 +131,7 @@ func parseFlags(words []string, define func(*pflag.FlagSet)) error {
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	define(f)
-	if err := f.Parse(words); err != nil {
+	if err := f.ParseAll(words, func(flag *pflag.Flag, text string) error { return setOnce(f, flag, text) }); err != nil {
 		hint := ""
 		if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok && bad.GetFlag().Value.Type() == "duration" {
 			hint = api.DurationHint(bad.GetValue())
@@ -143,20 +144,41 @@ func parseFlags(words []string, define func(*pflag.FlagSet)) error {
 	return nil
 }
 
-// settings plans the changes of clusters, policies and grants. last must follow the changes of the graph.
+// setOnce sets a flag, but refuses to replace a value that it was given before. As on the command line, a list keeps all
+// its values, and a switch may be overridden.
+func setOnce(flags *pflag.FlagSet, f *pflag.Flag, text string) error {
+	if _, isList := f.Value.(pflag.SliceValue); isList || f.Value.Type() == "bool" || !f.Changed {
+		return flags.Set(f.Name, text)
+	}
+
+	earlier := f.Value.String()
+	if err := flags.Set(f.Name, text); err != nil {
+		return err
+	}
+	if f.Value.String() != earlier {
+		return fmt.Errorf("--%s takes one value, and was given two; remove one, or write a command for each", f.Name)
+	}
+	return nil
+}
+
+// settings plans the changes of clusters, policies, grants and RMR settings. last must follow the changes of the graph.
 func (p *applyPlan) settings(d *desiredSettings) (first, last []fsm.Op, err error) {
-	if d.clusters == nil && d.policies == nil && d.grants == nil {
+	if d.clusters == nil && d.policies == nil && d.grants == nil && d.relay == nil && d.listeners == nil {
 		return nil, nil, nil
 	}
 	if p.permissions != nil {
-		return nil, nil, p.permissions.Deny(access.Administer, "clusters, policies and grants")
+		return nil, nil, p.permissions.Deny(access.Administer, "clusters, policies, grants, the relay and RMR listeners")
 	}
 	grants, err := p.grants(d)
 	if err != nil {
 		return nil, nil, err
 	}
+	relay, err := p.relay(d.relay)
+	if err != nil {
+		return nil, nil, err
+	}
 	added, last, err := p.clusters(d.clusters)
-	return slices.Concat(added, p.policies(d.policies), grants), last, err
+	return slices.Concat(added, p.policies(d.policies), relay, p.listeners(d.listeners), grants), last, err
 }
 
 // clusters contacts only the clusters whose addresses are new.

@@ -82,7 +82,7 @@ func (s Simulation) After() *fsm.View { return s.after }
 
 func isSetting(op fsm.Op) bool {
 	switch op.(type) {
-	case fsm.SetCluster, fsm.DropCluster, fsm.SetPolicy, fsm.DropPolicy, fsm.ChangeAccess:
+	case fsm.SetCluster, fsm.DropCluster, fsm.SetPolicy, fsm.DropPolicy, fsm.ChangeAccess, fsm.SetRelay, fsm.ChangeListeners:
 		return true
 	}
 	return false
@@ -148,6 +148,8 @@ func restores(op fsm.Op) bool {
 		return false
 	case fsm.ChangeAccess:
 		return len(o.Set) > 0
+	case fsm.ChangeListeners:
+		return len(o.Add) > 0
 	case fsm.ChangeRoutes:
 		return slices.ContainsFunc(o.Blocks, func(b fsm.RouteBlock) bool {
 			return slices.ContainsFunc(b.Records, func(r fsm.RouteRecord) bool {

@@ -3,6 +3,7 @@ package apply
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"floe/fsm"
 	"floe/topics"
@@ -45,6 +46,8 @@ func undoItems(v *fsm.View, op fsm.Op) []undoItem {
 		return []undoItem{clusterItem(v, o.Name, "")}
 	case fsm.ChangeAccess:
 		return accessItems(v, o)
+	case fsm.SetRelay:
+		return []undoItem{relayItem(v.Distribution.Relay, o)}
 	}
 	return nil
 }
@@ -98,6 +101,23 @@ func clusterItem(v *fsm.View, name, restored string) undoItem {
 		item.current = clusterLine(peer)
 	}
 	return item
+}
+
+// relayItem returns the complete setting for an op without a message type, because that clears the exceptions too. The
+// value of one type is the line that decides on it.
+func relayItem(r fsm.Relay, o fsm.SetRelay) undoItem {
+	if o.MType == nil {
+		return undoItem{name: "the relay", current: strings.Join(relayLines(r), "\n"), restored: relayLine(o.On, nil)}
+	}
+
+	decidingLine := func(on bool) string {
+		if on == r.All {
+			return relayLine(on, nil)
+		}
+		return relayLine(on, o.MType)
+	}
+	name := fmt.Sprintf("the relay of message type %d", *o.MType)
+	return undoItem{name: name, current: decidingLine(r.On(*o.MType)), restored: decidingLine(o.On)}
 }
 
 func grantItem(v *fsm.View, who, restored string) undoItem {

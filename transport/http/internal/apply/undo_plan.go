@@ -57,7 +57,7 @@ func (p *applyPlan) undoEach(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View,
 		if err != nil {
 			return nil, err
 		}
-		op = p.sparingLaterChanges(u, op)
+		op = p.sparingLaterChanges(u, stillToDo(v, op))
 		if op == nil {
 			continue
 		}
@@ -86,6 +86,21 @@ func (p *applyPlan) undoEach(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View,
 	return v, nil
 }
 
+// stillToDo returns op without the parts that are done in v and would do harm if repeated, or nil if nothing remains.
+func stillToDo(v *fsm.View, op fsm.Op) fsm.Op {
+	switch o := op.(type) {
+	case fsm.SetRelay:
+		if o.MType == nil && o.On == v.Distribution.Relay.All { // it would only clear the exceptions
+			return nil
+		}
+	case fsm.ChangeListeners:
+		unlisted := linesNotIn(v.Listeners, o.Remove) // removing one is refused
+		o.Remove = linesNotIn(unlisted, o.Remove)
+		return o
+	}
+	return op
+}
+
 // isUsed reports whether a topic, which may be nil, has subscribers or links. An undo file removes its own links before
 // their topics, so those that remain belong to later changes.
 func (p *applyPlan) isUsed(t *topics.Topic) bool {
@@ -95,7 +110,8 @@ func (p *applyPlan) isUsed(t *topics.Topic) bool {
 func settingsDiffer(a, b *fsm.View) bool {
 	samePeer := func(x, y fsm.Peer) bool { return x.Name == y.Name && slices.Equal(x.Addresses, y.Addresses) }
 	sameAccess := a.Grants == b.Grants || slices.Equal(accessLines(a), accessLines(b))
-	return !sameAccess || !slices.Equal(a.Policies, b.Policies) || !slices.EqualFunc(a.Clusters, b.Clusters, samePeer)
+	sameRMR := a.Distribution.Relay.Equal(b.Distribution.Relay) && slices.Equal(a.Listeners, b.Listeners)
+	return !sameAccess || !sameRMR || !slices.Equal(a.Policies, b.Policies) || !slices.EqualFunc(a.Clusters, b.Clusters, samePeer)
 }
 
 // alreadyDone lists the refusals of an op whose effect is there already.

@@ -27,17 +27,17 @@ func applyCommand() *command.Spec {
 		Long: `Validate files together, and then apply each atomically. After an interruption, the
 same command finishes the job. A directory stands for its *.txt and *.rt files.
 
-A script has create, link, clusters add, policy set, group add, access grant and
-access default commands. A file that begins with newrt, updatert or meid_map is a
-route file, and newrt replaces all loaded routes. Otherwise only --prune removes what
-the files do not name, and only of the kinds that they contain.
+A script has create, link, clusters add, policy set, group add, access grant, access
+default, routes relay and routes listeners add commands. A file that begins with newrt,
+updatert or meid_map is a route file, and newrt replaces all loaded routes. Otherwise
+only --prune removes what the files do not name, and only of the kinds that they contain.
 
 If no node can be reached, --check validates the files by themselves, and names on
 standard error what only a cluster can check.`,
 		Flags: func(f *pflag.FlagSet) {
 			f.Bool("prune", false, "remove what the files do not name")
 			f.Var(&flagvalue.Repeated{Kind: "kind"}, "only",
-				"prune only this `KIND`: links, topics, groups, meids, clusters, policies or grants; repeatable")
+				"prune only this `KIND`: links, topics, groups, meids, clusters, policies, grants, relay or listeners; repeatable")
 			f.Var(&flagvalue.Repeated{Kind: "pattern"}, "match", "prune only the topics that match `PATTERN`, and their links and groups; repeatable")
 			f.Bool("allow-empty", false, "prune even if a file has no command")
 			f.Bool("allow-skipped", false, "prune even if a directory holds commands that are not applied")

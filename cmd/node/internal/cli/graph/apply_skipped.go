@@ -23,7 +23,9 @@ var (
 	// otherCommand matches the start of any other command, or of a route table.
 	otherCommand = regexp.MustCompile(commandStart + `(clusters[ \t]+(add|none)\b|policy[ \t]+(set|none)\b|` +
 		`group[ \t]+(add|none)\b|access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
-	nameWord = regexp.MustCompile(`[^\s"'\\/;,]+`)
+	// rmrCommand matches the start of a command that sets the relay or RMR listeners.
+	rmrCommand = regexp.MustCompile(commandStart + `routes[ \t]+(relay[ \t]+(on|off)|listeners[ \t]+(add|none))\b`)
+	nameWord   = regexp.MustCompile(`[^\s"'\\/;,]+`)
 )
 
 const commandStart = `(?m)(?:^|;|\r|\*/)[ \t]*`
@@ -37,6 +39,7 @@ func checkNothingSkipped(args []string, read []api.File, planned func() ([]api.C
 	skipped := skippedInput{visitedPaths: visitedPaths{}, mentions: map[string]string{}}
 	for _, f := range read {
 		_, _ = skipped.add(f.Name) // standard input has no path
+		skipped.prunesRMR = skipped.prunesRMR || rmrCommand.MatchString(f.Content())
 	}
 	for _, arg := range args {
 		if info, err := os.Stat(arg); arg == "-" || err != nil || !info.IsDir() {
@@ -80,6 +83,9 @@ type skippedInput struct {
 	// mentions gives a file for each word of the files that have a create or link command but do not parse. Such a file
 	// may be prose or a script with a mistake, and matters only if it names what the prune would remove.
 	mentions map[string]string
+	// prunesRMR is set if the applied files have the relay or listeners. Otherwise a skipped file of such commands, such as a
+	// script for floe admin, is in no danger.
+	prunesRMR bool
 }
 
 // visitedPaths is a set of absolute paths without symbolic links.
@@ -137,7 +143,8 @@ func (v skippedInput) checkNoCommands(path string) error {
 	defer f.Close()
 	r := textfile.NewReader(f)
 	head, err := io.ReadAll(io.LimitReader(r, searchedBytes))
-	if err != nil || !graphCommand.Match(head) && !otherCommand.Match(head) {
+	hasOther := otherCommand.Match(head) || v.prunesRMR && rmrCommand.Match(head)
+	if err != nil || !graphCommand.Match(head) && !hasOther {
 		return err
 	}
 	rest, err := io.ReadAll(io.LimitReader(r, server.RoutesLimit))
@@ -145,7 +152,7 @@ func (v skippedInput) checkNoCommands(path string) error {
 		return err
 	}
 	file := api.NewFile(path, string(head)+string(rest))
-	if _, invalid := http.CheckFiles(api.ApplyFiles{Files: []api.File{file}}); invalid == nil || otherCommand.Match(head) {
+	if _, invalid := http.CheckFiles(api.ApplyFiles{Files: []api.File{file}}); invalid == nil || hasOther {
 		return fmt.Errorf("%s holds commands", path)
 	}
 	for _, word := range nameWord.FindAllString(file.Content(), -1) {

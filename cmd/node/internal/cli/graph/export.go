@@ -20,10 +20,10 @@ import (
 func exportCommand() *command.Spec {
 	return &command.Spec{Name: "export", Args: "[DIR]", Max: 1, HasStale: true, Slow: true,
 		Short: "write the configuration as text files for floe apply",
-		Long: `Write the graph, federated clusters, routes, MEIDs, policies, queue groups and
-grants as sorted text files, replacing those of an earlier export. If one of them
-holds commands of another kind, nothing is written. The files hold no secrets,
-subscriptions or derived routes. The grants need the role cluster.` + backup.IceStormExportHelp,
+		Long: `Write the graph, federated clusters, routes, MEIDs, the relay, RMR listeners,
+policies, queue groups and grants as sorted text files, replacing those of an earlier
+export. If one of them holds commands of another kind, nothing is written. The files
+hold no secrets, subscriptions or derived routes. The grants need the role cluster.` + backup.IceStormExportHelp,
 		Flags:   backup.AddIceStormExportFlags,
 		Example: "floe export config\nfloe export --icestorm back.export",
 		Run:     runExport}
@@ -134,13 +134,19 @@ func kindsIn(text string) (kinds []string, err error) {
 	}
 	commands, err := script.All(text)
 	for _, c := range commands {
-		if verb := c.Words[0].Text; verb == "create" || verb == "link" {
-			kinds = append(kinds, graphKind)
-		} else {
-			kinds = append(kinds, verb+" commands")
-		}
+		kinds = append(kinds, kindOf(c.Texts()))
 	}
 	return slices.Compact(kinds), err
+}
+
+func kindOf(words []string) string {
+	switch {
+	case words[0] == "create", words[0] == "link":
+		return graphKind
+	case words[0] == "routes" && len(words) > 1 && (words[1] == "relay" || words[1] == "listeners"):
+		return "relay and RMR listeners"
+	}
+	return words[0] + " commands"
 }
 
 // writeExported replaces a file atomically. It keeps the file's permissions; a new file gets those of its directory.

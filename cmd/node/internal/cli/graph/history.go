@@ -51,7 +51,8 @@ cluster keeps 10,000 changes or 8 MiB.`,
 from floe history. The revert is atomic, and is refused if anything changes after the
 difference is shown. A topic that was created since goes with its subscribers, and
 durable backlogs are set aside. A destroyed topic returns with its subscriptions and
-a new id. On a terminal the command asks for confirmation.`,
+a new id. Other changes since then stay, such as those of policies, access or the
+relay, and the command names them. On a terminal it asks for confirmation.`,
 			Flags: func(f *pflag.FlagSet) {
 				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, 0, math.MaxInt64), "to", "`INDEX` to revert to (required)")
 				f.Bool("diff", false, "only print what would change")

@@ -3,7 +3,6 @@ package rmr
 import (
 	"cmp"
 	"context"
-	"net"
 	"slices"
 
 	"github.com/spf13/pflag"
@@ -72,9 +71,7 @@ func listenersPreview(ctx context.Context, s *command.Session, remove bool, addr
 	current, err := s.Client.Listeners(ctx)
 	removed, added := []string{}, []string{}
 	for _, address := range addresses {
-		if _, _, err := net.SplitHostPort(address); err != nil {
-			address = fsm.ControlAddress(address)
-		}
+		address = fsm.ListenerAddress(address)
 		switch listed := slices.Contains(current.Addresses, address); {
 		case remove && listed:
 			removed = append(removed, address)
