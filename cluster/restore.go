@@ -3,11 +3,13 @@ package cluster
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/datadir"
 	"floe/cluster/internal/advice"
 	"floe/cluster/internal/recovery"
 	"floe/cluster/internal/rpc"
@@ -85,11 +87,16 @@ func OpenRestore(dir string) (*Restore, error) {
 	return r, nil
 }
 
+// KeepGossipKeys leaves the node its keyring. Without it, the node returns to the key of its settings, which may have been removed.
+func (r *Restore) KeepGossipKeys() {
+	r.Files = slices.DeleteFunc(r.Files, func(name string) bool { return name == datadir.GossipKeys })
+}
+
 // Install stores a result of [fsm.View.Restored], and returns the directory to which it has moved Files. The node then
 // starts as a new one, with any id. It bootstraps a cluster with that state, or joins one that was bootstrapped from the
 // same backup. If Install is interrupted, the node refuses to start until it has been run again.
 func (r *Restore) Install(state *fsm.View, now time.Time) (saved string, err error) {
-	return recovery.Restore(r.dir, state, now)
+	return recovery.Restore(r.dir, r.Files, state, now)
 }
 
 // Close releases the data directory.

@@ -101,6 +101,7 @@ const (
 	//   - durable policies without a limit ([Policy.Unlimited])
 	//   - the end of the record of ended policies; the peer call backlog.outlasting tells of their backlogs instead
 	//   - the relay and the RMR listeners of a batch in the history
+	//   - a restore that replaces the tokens and grants of a running cluster that is [Behind] the backup
 	Version12 = 12
 
 	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.

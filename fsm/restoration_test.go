@@ -233,7 +233,7 @@ func TestOnlyAStateFromBeforeTheBackupGivesUpItsAccess(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantEqual(t, name+": predates", c.old.Predates(backup), c.predates)
+		wantEqual(t, name+": predates", c.old.LineageTo(backup) == fsm.Behind, c.predates)
 		wantEqual(t, name+": tokens", len(v.Tokens), c.tokens)
 		if c.predates {
 			wantEqual(t, name+": date", v.Restoration.Kept, fsm.Recency{Related: true, Changed: 20, Index: backup.Index})

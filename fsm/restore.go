@@ -38,7 +38,8 @@ type StageRestore struct {
 type CommitRestore struct {
 	Restore uint64 `codec:"l"`
 	Parts   int    `codec:"n"`
-	// Access adds the backup's tokens and grants; see [View.AddAccess].
+	// Access adds the backup's tokens and grants; see [View.AddAccess]. From [Version12], they replace those of a cluster
+	// that is [Behind] the backup.
 	Access bool       `codec:"a,omitempty"`
 	By     *Requester `codec:"by,omitempty"`
 	// Replace restores even if a user has changed something. It needs [Version7].
@@ -174,11 +175,9 @@ func (o CommitRestore) install(d *draft, backup *View) (Result, error) {
 		return Result{}, err
 	}
 	if o.Access {
-		next, _, err := d.AddAccess(backup)
-		if err != nil {
+		if err := d.takeAccess(backup); err != nil {
 			return Result{}, err
 		}
-		d.View = *next
 	}
 	if d.Version >= Version8 && d.isBeforeCopy(backup) {
 		d.setStandby(backup.Distribution.Standby)

@@ -12,7 +12,7 @@ const restoredIndex = 2
 
 // Restored returns the first state of a new cluster, made from the backup v with the options of o. replaced is the state
 // of the stopped node that it is for, or nil. As in a running cluster, the tokens, grants, applications and standby mode
-// of that state remain, and its ids and route versions continue. But if that state predates the backup, o.Access replaces
+// of that state remain, and its ids and route versions continue. But if that state is [Behind], o.Access replaces
 // its tokens and grants with the backup's. The error is a *[Refusal].
 func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 	empty := topics.New(v.Graph.Instance())
@@ -25,11 +25,11 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 		Routes: old.Routes, Apps: old.Apps, Grants: old.Grants,
 		Tokens: old.accessTokens(), Restoration: Restoration{Kept: recencyOf(old, v)},
 	}}
-	if o.Access && old.Predates(v) {
+	if o.Access && old.LineageTo(v) == Behind {
 		d.Tokens = nil
 		d.Grants = nil
 		// Narrowed stays zero: the node knows of no withdrawal that a cluster restored from this backup could lack.
-		d.Restoration.Kept = Recency{Related: true, Changed: v.accessChangedAt, Index: v.Index + v.Shift}
+		d.Restoration.Kept = v.accessDate()
 	}
 	d.at = d.Index + d.Shift
 	d.Distribution.Version = old.Distribution.Version
@@ -50,18 +50,6 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 	return &d.View, nil
 }
 
-// Predates reports whether v is a state of the backup's cluster whose access is from before the backup. The time of the
-// last change of access counts before the index, because a recovery can continue an old state beyond the backup's index.
-func (v *View) Predates(backup *View) bool {
-	switch {
-	case v.ClusterID != backup.ClusterID:
-		return false
-	case v.accessChangedAt != backup.accessChangedAt:
-		return v.accessChangedAt < backup.accessChangedAt
-	}
-	return v.Index+v.Shift < backup.Index+backup.Shift
-}
-
 // backupNameFormat is the format of [View.FromBackup], which snapshots store.
 const backupNameFormat = "index %d of cluster %s"
 
@@ -76,10 +64,14 @@ func (v *View) continuesBackup(backup *View) bool {
 	if v.ClusterID == backup.ClusterID {
 		return v.Index+v.Shift >= backup.Index+backup.Shift
 	}
-	var index uint64
-	var clusterID string
-	_, err := fmt.Sscanf(v.FromBackup, backupNameFormat, &index, &clusterID)
-	return err == nil && clusterID == backup.ClusterID && index >= backup.Index
+	clusterID, index := v.restoredFrom()
+	return clusterID == backup.ClusterID && index >= backup.Index
+}
+
+// restoredFrom returns the cluster and the index of the backup that v's cluster was bootstrapped from, or "" and 0.
+func (v *View) restoredFrom() (clusterID string, index uint64) {
+	_, _ = fmt.Sscanf(v.FromBackup, backupNameFormat, &index, &clusterID) // it is empty or in that format
+	return clusterID, index
 }
 
 // Bootstrapped returns the snapshot with which a node bootstraps a cluster from v, a result of [View.Restored]. It takes

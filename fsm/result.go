@@ -117,7 +117,8 @@ func (r *Refusal) text(kind topics.Kind) string {
 	text := (&topics.Error{Kind: kind, Name: r.Name, Detail: r.Detail}).Error()
 	switch r.Kind {
 	// These kinds have no Name.
-	case ErrRoutes, ErrRoutesChanged, ErrNoLoad, ErrNotEmpty, ErrBackup, ErrNoRevert, ErrChanged, ErrGrant, ErrLockout, ErrOutdated:
+	case ErrRoutes, ErrRoutesChanged, ErrNoLoad, ErrNotEmpty, ErrBackup, ErrNoRevert, ErrChanged, ErrGrant, ErrLockout, ErrOutdated,
+		ErrTwoAccesses:
 		text = string(kind) + ": " + r.Detail
 	}
 	if r.Part > 0 {

@@ -10,11 +10,12 @@ import (
 
 // The entries that several packages use.
 const (
-	Identity  = "identity.json"
-	Lock      = "lock"
-	Log       = "raft.db"
-	Snapshots = "snapshots"
-	Spool     = "spool"
+	Identity   = "identity.json"
+	Lock       = "lock"
+	GossipKeys = "gossip-keys.json"
+	Log        = "raft.db"
+	Snapshots  = "snapshots"
+	Spool      = "spool"
 )
 
 // Operation is an action on a data directory that takes some entries, and leaves the others alone.
@@ -50,7 +51,7 @@ var table = []row{
 	{Snapshots, ofRaft},
 	{Spool, ofSpool},
 	{"witness.json", ofCluster},       // the other nodes' progress
-	{"gossip-keys.json", ofCluster},   // the keyring, once it has changed
+	{GossipKeys, ofCluster},           // the keyring, once it has changed
 	{"handover.json", ofCluster},      // which receivers wait for other nodes
 	{"links.json", ofCluster},         // the nodes of other clusters that receive its links
 	{"pending-apps", ofCluster},       // RMR registrations that are not committed yet

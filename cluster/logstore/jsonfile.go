@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/datadir"
 )
 
 // maxJSON is the most that is read from a JSON file, in bytes.
@@ -115,7 +116,7 @@ func readChecksummed(path string, v checksummed) error {
 }
 
 // keysFile is the name of the gossip keyring in the data directory.
-const keysFile = "gossip-keys.json"
+const keysFile = datadir.GossipKeys
 
 // Keys is the gossip keyring, which is stored in gossip-keys.json once the keys have been changed. The first key
 // encrypts outgoing messages.

@@ -88,7 +88,7 @@ func withCommonOps(build, open growthStep, ops ...[]growthOp) []growthOp {
 		}
 		g.startEmpty()
 	}
-	restore := func(g *growthNode) { g.call("POST /v1/restore", string(g.saved)) }
+	restore := func(g *growthNode) { g.call("POST /v1/restore?takeover=true", string(g.saved)) }
 	return slices.Concat([]growthOp{
 		allItems(buildRow, (*growthNode).startEmpty, build, nil),
 		oneItem("create and destroy a topic", createAndDestroy),

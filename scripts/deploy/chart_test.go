@@ -230,6 +230,22 @@ func TestChartRestoresInStandbyOnlyOnRequest(t *testing.T) {
 	}
 }
 
+func TestChartLeavesARestoresChoicesToTheOperator(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string][]string{
+		"restore=floe-1": nil, "restore=floe-1,restoreArgs={--take-over,--with-access=false}": {"--take-over", "--with-access=false"},
+	} {
+		args := render(t, "--set", values)["Pod/floe-restore"].Spec.Containers[0].Args
+		at := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--flags-in=") })
+		if at != len(args)-len(want)-1 || !strings.Contains(args[at], "restoreArgs") || !slices.Equal(args[at+1:], want) {
+			t.Errorf("%s: args = %q", values, args)
+		}
+		if slices.Contains(args[:at], "--with-access") || slices.Contains(args[:at], "--take-over") {
+			t.Errorf("%s: the chart chooses: %q", values, args)
+		}
+	}
+}
+
 func TestChartLeavesTheUserToThePlatformOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	const pods = 3 // the nodes, the hook and the restore

@@ -160,10 +160,13 @@ func drillUpgrade(d *drill) {
 	d.run(upgrade.quote("floe status --json") + " | grep " + upgrade.quote("cluster_version"))
 	d.check("upgrade the client", unnoticed)
 
-	d.runLines("stop n1\nstop n2\nstop n3\nrm -r n1 n2 n3\nexport " + oldPath)
+	d.runLines("stop n1\nstop n2\nstop n3\nrm -r n1 n2 n3")
 	d.allowRouteChange()
+	for _, dir := range []string{"n1", "n2", "n3"} {
+		d.run(strings.Replace(downgrade.quote("floe restore floe.backup --data DIR"), "DIR", dir, 1) + " " + downgrade.quote("--take-over"))
+	}
+	d.run("export " + oldPath)
 	bootstrap.follow()
-	d.run("floe restore floe.backup " + downgrade.quote("--with-access"))
 	d.awaitRoute("downgrade by a restore", savedRoute)
 	d.check("downgrade by a restore", outage)
 }

@@ -2,6 +2,7 @@ package doctest_test
 
 import (
 	"fmt"
+	"slices"
 
 	"floe/scripts/peers"
 )
@@ -19,7 +20,7 @@ func drillJoinRestoredNodeWithBacklog(d *drill) {
 	const start = "floe start --id n1 --bind 127.0.0.2 --data n1\nfloe start --id n2 --bind 127.0.0.3 --data n2"
 	d.runLines(start + "\nexport FLOE_ADDR=127.0.0.2\nfloe create orders\nfloe policy set orders --durable")
 	d.subscribeBilling("127.0.0.2").Kill()
-	d.runLines("floe backup b\nstop n1\nstop n2\nfloe restore b --yes --data n1\nfloe restore b --yes --data n2\n" + start)
+	d.runLines("floe backup b\nstop n1\nstop n2\nfloe restore b --yes --data n1\nfloe restore b --take-over --yes --data n2\n" + start)
 	d.queueDurableEvents("127.0.0.3")
 	d.runLines("floe join 127.0.0.2:7400 --addr 127.0.0.3\nstop n1\nstop n2\n" + start)
 	d.retry("floe topics")
@@ -49,5 +50,6 @@ func drillJoinDisplacedNodeWithBacklog(d *drill) {
 	d.runLines("floe create orders\nfloe policy set orders --durable")
 	billing := d.subscribeBilling("127.0.0.2")
 	d.run("floe failed replay orders")
-	d.eventually("all events arrive", func() bool { return len(billing.Events()) == 20 })
+	isPing := func(e peers.Event) bool { return e.Op == "ice_ping" } // a replay first checks that the subscriber is there
+	d.eventually("all events arrive", func() bool { return len(slices.DeleteFunc(billing.Events(), isPing)) == 20 })
 }

@@ -48,7 +48,7 @@ func drillRestoreBesideOriginal(d *drill) {
 		d.checkTraffic(step, unnoticed)
 	}
 	d.open("backup-and-recovery.md#rehearse-a-restore").follow()
-	tryCopy("rehearse", "spare", "127.0.0.6")
+	tryCopy("rehearse", "spare", "127.0.0.6 --token-file rehearsal.token")
 	restore.follow()
 	tryCopy("restore on a spare node", "r1", "127.0.0.5")
 	d.check("the original changes a route", unnoticed)

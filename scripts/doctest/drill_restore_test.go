@@ -63,7 +63,8 @@ func drillRestoreOverUsedCluster(d *drill) {
 		d.runLines("stop n1\nrm -r n1 replaced.backup\nfloe start --data n1")
 		d.retry("floe topics | grep ice.in")
 		d.runFailing("floe restore floe.backup", "--replace")
-		replace.follow()
+		d.runFailing(replace.command("floe restore"), "--take-over")
+		replace.with("--yes", "--yes "+replace.quote("--take-over")).follow()
 	})
 }
 
@@ -116,8 +117,7 @@ func drillRestoreWithOneDiskLost(d *drill) {
 	d.runLines("floe token add root --role cluster --out root.token\nexport FLOE_TOKEN_FILE=root.token")
 	restoreWithout := func(lost string) {
 		d.runLines("stop n1\nstop n2\nstop n3\nrm -r " + lost)
-		restore := d.open("backup-and-recovery.md#restore-into-stopped-nodes")
-		restore.with("--data "+lost, "--data "+lost+" "+restore.quote("--with-access")).follow()
+		d.open("backup-and-recovery.md#restore-into-stopped-nodes").follow()
 		start()
 		d.retry("floe status --addr 127.0.0.3 | grep 'is alone'")
 		d.runLines(strings.ReplaceAll(join, "floe join", "floe join --join-token spent"))
@@ -139,9 +139,7 @@ func drillRestoreWithOneDiskLost(d *drill) {
 	d.runLines("stop n3\nfloe token remove early\nrm floe.backup")
 	d.open("backup-and-recovery.md#back-up").follow()
 	d.runLines("stop n1\nstop n2\nrm -r n1 n2")
-	restore := d.open("backup-and-recovery.md#restore-into-stopped-nodes")
-	d.runFailing(restore.command("--data n3"), "older than the backup")
-	restore.with("--yes", "--yes "+restore.quote("--with-access")).follow()
+	d.open("backup-and-recovery.md#restore-into-stopped-nodes").follow()
 	start()
 	d.retry("floe status --addr 127.0.0.3 | grep 'is alone'")
 	d.runLines(strings.ReplaceAll(join, "floe join", "floe join --join-token spent"))
@@ -150,16 +148,14 @@ func drillRestoreWithOneDiskLost(d *drill) {
 		d.runFailing("floe topics --token-file early.token --addr "+host, "unknown token")
 	}
 
-	// All disks are lost, and the service manager starts the nodes empty. The operator omits the flag at first.
+	// All disks are lost, and the service manager starts the nodes empty.
 	const stopAll = "stop n1\nstop n2\nstop n3"
 	d.runLines(stopAll + "\nrm -r n1 n2 n3")
 	for i, host := range threeHosts { // on other addresses, so that they accept no events
 		d.runLines(fmt.Sprintf("floe start --id n%d --bind %s0 --data n%[1]d", i+1, host))
 	}
 	d.runLines(stopAll)
-	restore = d.open("backup-and-recovery.md#restore-into-stopped-nodes")
-	d.run(restore.command("--data n1") + " 2>&1 | grep 'repeat this restore with --with-access'")
-	restore.with("--yes", "--yes "+restore.quote("--with-access")).follow()
+	d.open("backup-and-recovery.md#restore-into-stopped-nodes").follow()
 	start()
 	d.retry("floe status --addr 127.0.0.3 | grep 'is alone'")
 	d.runLines(strings.ReplaceAll(join, "floe join", "floe join --join-token spent"))
@@ -167,6 +163,31 @@ func drillRestoreWithOneDiskLost(d *drill) {
 	for _, host := range threeHosts {
 		d.runFailing("env -u FLOE_TOKEN_FILE floe destroy A --yes --addr "+host, "token")
 	}
+}
+
+// drillRestoreWithoutSecrets restores a cluster of which only the backup and the clients are left.
+func drillRestoreWithoutSecrets(d *drill) {
+	bootstrap := d.open("clustering.md#bootstrap-a-cluster")
+	bootstrap.follow()
+	d.runLines("floe token add root --role cluster --out root.token\nexport FLOE_TOKEN_FILE=root.token")
+	d.run("floe token add app --role publish --out app.token")
+	d.natsLogin = d.withToken("app.token")
+	d.startTraffic(threeHosts...)
+	d.open("backup-and-recovery.md#back-up").follow()
+	d.runLines("stop n1\nstop n2\nstop n3\nrm -r n1 n2 n3 root.token\nunset FLOE_TOKEN_FILE")
+
+	restore := d.open("backup-and-recovery.md#restore-into-stopped-nodes")
+	d.runFailing(restore.with(" --take-over", "").command("--data n1"), "add --take-over")
+	restore.follow()
+	d.open("backup-and-recovery.md#access-after-a-restore").follow()
+	d.run("export FLOE_TOKEN_FILE=rescue.token")
+	bootstrap.run("--id n1", "--id n2", "--id n3")
+	for _, host := range threeHosts {
+		d.retry("floe token list --addr " + host + " | grep app")
+		d.runFailing("env -u FLOE_TOKEN_FILE floe destroy ice.in --yes --addr "+host, "token")
+	}
+	d.run("floe token remove root")
+	d.check("restore without a secret", outage)
 }
 
 // drillRestoreOverMovedSubscriber restores a backup that has a durable subscriber's earlier port.

@@ -16,6 +16,7 @@ func (a *apiChecker) callFailed() {
 	const line = `{"topic":"A","subscriber":"nobody","text":"hello"}` + "\n"
 	n := floetest.StartNode(a.t, "n1")
 	n.Must("create", "A")
+	n.Must("policy", "set", "A", "--durable")
 	subscribe(a.t, n, "A")
 	n.Stop()
 	dir := filepath.Join(n.Dir, "spool", "failed")

@@ -106,6 +106,9 @@ var drillPlans = []drillPlan{
 	{name: "restore-stopped-nodes", run: drillRestoreStoppedNodes, soak: true, covers: sectionList{
 		"backup-and-recovery.md": {"restore-into-stopped-nodes"},
 	}},
+	{name: "restore-without-secrets", run: drillRestoreWithoutSecrets, soak: true, covers: sectionList{
+		"backup-and-recovery.md": {"access-after-a-restore"},
+	}},
 	{name: "restore-over-used-cluster", run: drillRestoreOverUsedCluster, soak: true, covers: sectionList{
 		"backup-and-recovery.md": {"restore-over-a-cluster-in-use"},
 	}},

@@ -18,6 +18,7 @@ import (
 	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
+	"floe/transport/http/internal/plan"
 	"floe/transport/internal/httpguard"
 	"floe/transport/routeload"
 )
@@ -113,11 +114,10 @@ func (s *backupService) header(v *fsm.View) backup.Header {
 
 // restoreRequest is a valid request to restore a backup.
 type restoreRequest struct {
+	plan.Restore
 	header  backup.Header
-	content []byte
-	state   *fsm.View // the decoded content
+	content []byte // Backup, encoded
 	commit  fsm.CommitRestore
-	added   *api.RestoredAccess
 }
 
 func (s *backupService) readRestore(ctx context.Context, r *http.Request) (req restoreRequest, err error) {
@@ -125,25 +125,35 @@ func (s *backupService) readRestore(ctx context.Context, r *http.Request) (req r
 	if err != nil {
 		return req, err
 	}
-	req.commit.Replace = queryOf(r).flag("replace")
-	req.commit.Copy = queryOf(r).flag("standby")
-	req.added = &api.RestoredAccess{Skipped: []string{}}
-	req.state, err = s.restorable(ctx, req.header, req.content, req.commit.Replace)
+	q := queryOf(r)
+	req.TLS = s.tls
+	req.commit.Replace = q.flag("replace")
+	req.commit.Copy = q.flag("standby")
+	req.Target, req.Backup, err = s.restorable(ctx, req.header, req.content, req.commit.Replace)
 	if err != nil {
 		return req, err
 	}
-	if !queryOf(r).flag("with_access") {
-		return req, nil
+
+	question := fsm.AccessQuestion{Target: req.Target, Backup: req.Backup, Running: true, Incomplete: req.header.LacksAccess()}
+	if q.Has("with_access") {
+		question.Override = new(q.flag("with_access"))
 	}
-	req.added, err = s.addedAccess(req.header, req.state)
-	if err != nil {
-		return req, err
-	}
-	if req.added.Tokens+req.added.Grants > 0 || !req.state.Grants.Policy().IsZero() {
+	req.TakesAccess, err = question.Decide()
+	if req.TakesAccess {
 		req.commit.Access = true
 		req.commit.By = requester(r, s.tls)
 	}
-	return req, nil
+	return req, err
+}
+
+// preview returns the state that the restore would make of its target.
+func (req restoreRequest) preview() (*fsm.View, error) {
+	after, err := req.commit.Preview(req.Target, req.Backup)
+	if errors.Is(err, fsm.ErrLockout) {
+		return nil, errorf(api.InUse, "the backup's access leaves this cluster without an administrator; first run floe token add NAME "+
+			"--role cluster and then restore with --with-access, or restore with --with-access=false (over HTTP: with_access=true or false)")
+	}
+	return after, err
 }
 
 func restoringError() error {
@@ -159,20 +169,21 @@ func (s *backupService) planRestore(ctx context.Context, r *http.Request) (api.P
 	if err != nil {
 		return api.Plan{}, err
 	}
-	searches, original := queryOf(r).flag("takeover"), ""
+	searches := queryOf(r).flag("takeover")
 	if searches {
-		original = s.runningOriginal(ctx, req)
+		s.searchOriginal(ctx, &req)
 	}
-	req.commit.Copy = req.commit.Copy || original != ""
-	before := s.replica.View()
-	after, err := req.commit.Preview(before, req.state)
+	after, err := req.preview()
 	if err != nil {
 		return api.Plan{}, err
 	}
+
+	before := req.Target
 	out := s.planner.harm(ctx, before, after, nil)
 	out.Changes = s.planner.transition(ctx, before, after).Changes()
+	out.Access = req.Access(after)
 	if alreadyServes := req.header.ClusterID == before.ClusterID && !before.Distribution.Standby; searches && !alreadyServes {
-		out.Takeover = &api.Takeover{Apps: after.AppNames(), Standby: after.Distribution.Standby, Original: original}
+		out.Takeover = req.Takeover(after)
 	}
 	return out, nil
 }
@@ -187,24 +198,28 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 	if err != nil {
 		return api.Restored{}, err
 	}
-	header, v, commit, added := req.header, req.state, req.commit, req.added
-	original := s.runningOriginal(ctx, req)
-	before := s.replica.View()
-	if original != "" {
-		commit.Copy = true
-	}
-	result, err := s.restoreParts(ctx, req.content, commit, source(r))
+	s.searchOriginal(ctx, &req)
+	after, err := req.preview()
 	if err != nil {
 		return api.Restored{}, err
 	}
-	now := s.replica.View()
-	added.Open = !s.tls && !now.HasRights() && added.Tokens == 0
+	takeover := req.Takeover(after)
+	if len(takeover.Taken) > 0 && !queryOf(r).flag("takeover") {
+		return api.Restored{}, takeover.Refusal()
+	}
+
+	result, err := s.restoreParts(ctx, req.content, req.commit, source(r))
+	if err != nil {
+		return api.Restored{}, err
+	}
+	header, v, now := req.header, req.Backup, s.replica.View()
+	access := req.Access(after)
 	v.Grants = now.Grants // the digest covers grants
 	if kept := countSubscriptions(now); now.Grants != nil && kept < header.Subscribers {
 		s.log.Warn("the grants do not permit some subscriptions of the backup", "left_out", header.Subscribers-kept)
 		v, header.Subscribers = now, kept
 	}
-	if before.Graph.Serial() > 0 { // ids may have changed
+	if req.Target.Graph.Serial() > 0 { // ids may have changed
 		v = now
 	}
 	s.log.Info("backup restored", "from", header.ClusterID, "index", result.Index)
@@ -212,18 +227,18 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 		ClusterID: now.ClusterID, From: header.ClusterID, FromIndex: header.Index,
 		Index: result.Index, Digest: v.Digest().String(),
 		Topics: header.Topics, Links: header.Links, Subscribers: header.Subscribers, Groups: header.Groups,
-		Routes: header.Routes, MEIDs: header.MEIDs, Access: added,
-		Takeover: &api.Takeover{Apps: now.AppNames(), Standby: now.Distribution.Standby, Original: original},
+		Routes: header.Routes, MEIDs: header.MEIDs, Access: access, Takeover: takeover,
 	}, nil
 }
 
-// runningOriginal returns evidence that the backup belongs to another cluster that still runs, or "". A request for standby
+// searchOriginal makes the restore a copy if the backup belongs to another cluster that still runs. A request for standby
 // needs no search.
-func (s *backupService) runningOriginal(ctx context.Context, req restoreRequest) string {
-	if req.commit.Copy || req.header.ClusterID == s.replica.View().ClusterID {
-		return ""
+func (s *backupService) searchOriginal(ctx context.Context, req *restoreRequest) {
+	if req.commit.Copy || req.header.ClusterID == req.Target.ClusterID {
+		return
 	}
-	return s.findOriginal(ctx, req.state, req.header.Addresses())
+	req.Original = s.findOriginal(ctx, req.Backup, req.header.Addresses())
+	req.commit.Copy = req.Original != ""
 }
 
 func countSubscriptions(v *fsm.View) (n int) {
@@ -231,23 +246,6 @@ func countSubscriptions(v *fsm.View) (n int) {
 		n += len(t.Subscriptions) - len(t.Groups())
 	}
 	return n
-}
-
-// addedAccess returns what restoring the tokens and grants of a backup adds to this cluster.
-func (s *backupService) addedAccess(header backup.Header, content *fsm.View) (*api.RestoredAccess, error) {
-	if restricted := header.Deny || header.Tokens+header.Grants+header.Revoked > 0; restricted && !header.Access {
-		return nil, &fsm.Refusal{Kind: fsm.ErrBackup,
-			Detail: "it lacks its cluster's tokens and grants, because it was not taken with the role cluster"}
-	}
-	was := s.replica.View()
-	next, skipped, err := was.AddAccess(content)
-	if err != nil {
-		return nil, err
-	}
-	return &api.RestoredAccess{
-		Tokens: len(next.Tokens) - len(was.Tokens), Grants: next.Grants.Len() - was.Grants.Len(),
-		Skipped: nonNil(skipped),
-	}, nil
 }
 
 // readBackup validates a backup as it arrives, so that a file of another type is rejected after its first bytes.
@@ -272,25 +270,26 @@ func readBackup(r *http.Request) (header backup.Header, content []byte, err erro
 	return header, content, err
 }
 
-// restorable decodes a backup's content and checks that it can be restored. The state machine repeats the check at
-// commit; doing it here avoids staging a backup in vain.
-func (s *backupService) restorable(ctx context.Context, header backup.Header, content []byte, replace bool) (*fsm.View, error) {
-	v, err := fsm.ReadBackup(bytes.NewReader(content))
+// restorable decodes a backup's content and checks that it can be restored into the current state. The state machine repeats
+// the check at commit; doing it here avoids staging a backup in vain.
+func (s *backupService) restorable(ctx context.Context, header backup.Header, content []byte,
+	replace bool) (current, saved *fsm.View, err error) {
+	saved, err = fsm.ReadBackup(bytes.NewReader(content))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if v.Digest().String() != header.Digest {
-		return nil, &fsm.Refusal{Kind: fsm.ErrBackup, Detail: "its content does not match the digest in its header"}
+	if saved.Digest().String() != header.Digest {
+		return nil, nil, &fsm.Refusal{Kind: fsm.ErrBackup, Detail: "its content does not match the digest in its header"}
 	}
-	current, err := s.replica.Read(ctx)
+	current, err = s.replica.Read(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	err = current.Restorable(v)
+	err = current.Restorable(saved)
 	if replace && errors.Is(err, fsm.ErrNotEmpty) {
-		return v, nil
+		err = nil
 	}
-	return v, err
+	return current, saved, err
 }
 
 func (s *backupService) restoreParts(ctx context.Context, content []byte,

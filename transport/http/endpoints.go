@@ -346,10 +346,11 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: call(s.backups.restore).withRequest(bytesType), plan: call(s.backups.planRestore).withRequest(bytesType),
 			summary: "Restore a backup into a cluster that no user has changed yet.",
 			params: []param{
-				aBool.named("with_access", "also add the backup's tokens and grants"),
+				aBool.named("with_access", "take the backup's tokens and grants, or leave them out; by default, they are taken unless the cluster's are newer"),
 				aBool.named("replace", "restore even if users have changed the cluster; take a backup of it first"),
 				aBool.named("standby", "be in standby afterwards, even if the backup's cluster does not respond"),
-				aBool.named("takeover", "in a plan: search for the backup's cluster, as the restore does, and report the result"),
+				aBool.named("takeover", "take over another cluster's RMR applications, Ice subscribers and links; "+
+					"in a plan, search for that cluster, as the restore does, and report the result"),
 			}},
 
 		{pattern: "GET /v1/traffic", id: "traffic", role: fsm.RoleRead, grant: seeing,

@@ -60,6 +60,7 @@ var kinds = map[topics.Kind]api.Kind{
 	fsm.ErrNoLoad:        api.Changed,
 	fsm.ErrApp:           api.BadRequest,
 	fsm.ErrNotEmpty:      api.InUse,
+	fsm.ErrTwoAccesses:   api.InUse,
 	fsm.ErrNoRevert:      api.Limit,
 	fsm.ErrChanged:       api.Changed,
 	fsm.ErrBackup:        api.BadRequest,

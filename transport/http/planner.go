@@ -162,17 +162,19 @@ func (p *planner) addConnected(ctx context.Context, out *api.Plan, destroyed map
 	}
 }
 
-// PlanRestore returns the consequences of replacing a state with a backup. It needs no node, and so counts no events.
-func PlanRestore(current, backup *fsm.View, withAccess bool) (api.Plan, error) {
-	after, err := backup.Restored(current, fsm.CommitRestore{Access: withAccess})
-	if err != nil {
-		return api.Plan{}, err
+// PlanRestore returns the consequences of a restore that makes after of a stopped node's state. It counts no events.
+func PlanRestore(r Restore, after *fsm.View) api.Plan {
+	numbered := *after
+	if graph, err := after.Graph.Succeeding(r.Target.Graph); err == nil { // otherwise nothing keeps its number
+		numbered.Graph = graph
 	}
-	if numbered, err := after.Graph.Succeeding(current.Graph); err == nil { // otherwise nothing keeps its number
-		after.Graph = numbered
-	}
-	return plan.Transition{Before: current, After: after}.Plan(context.Background()), nil
+	out := plan.Transition{Before: r.Target, After: &numbered, TLS: r.TLS}.Plan(context.Background())
+	out.Access, out.Takeover = r.Access(after), r.Takeover(after)
+	return out
 }
+
+// Restore describes a restore for [PlanRestore].
+type Restore = plan.Restore
 
 // AccessGains lists who may do something in the state after that the state before refuses. It compares tokens by name,
 // and ignores revocations.

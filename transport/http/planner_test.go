@@ -108,11 +108,17 @@ func TestPlanOfARestoreListsOnlyWhatTheBackupLacks(t *testing.T) {
 	w.group.Must(apitest.SubscribeOp("A", "new", ""))
 	w.group.Must(apitest.SubscribeOp("A", "old", ""))
 	other.group.Must(apitest.SubscribeOp("A", "old", ""))
-	got, err := floehttp.PlanRestore(w.group.View(), other.group.View(), false)
+	restore := floehttp.Restore{Target: w.group.View(), Backup: other.group.View()}
+	after, err := restore.Backup.Restored(restore.Target, fsm.CommitRestore{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := floehttp.PlanRestore(restore, after)
+	got.Access, got.Takeover = nil, nil
 	want := api.Plan{Changes: []api.Change{{Op: "unlink", From: "B", To: "A"}, {Op: "destroy", From: "later"}},
 		Losses: []api.Loss{{Topic: "A", Subscribers: []string{"new"}}}}
-	if diff := cmp.Diff(want, got); err != nil || diff != "" {
-		t.Error(err, diff)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
 	}
 }
 

@@ -39,7 +39,7 @@ func (l *Leader) keepNewerAccess(ctx context.Context, r JoinRequest) error {
 	_, err := l.Propose(ctx, *r.Restored, r.origin(l.View()))
 	if refusal, refused := errors.AsType[*fsm.Refusal](err); refused {
 		return rpc.Refuse(rpc.CodeInvalid, "%s; to use the node's, stop the cluster and node %s, move the other nodes' "+
-			"directories aside, restore into new ones with --with-access, and start all nodes; "+
+			"directories aside, restore into new ones, and start all nodes; "+
 			"to join without them, stop node %[2]s, %s, and start it %s", refusal.Detail, r.ID, advice.MoveAside, advice.WithJoin)
 	}
 	return err

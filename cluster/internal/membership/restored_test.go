@@ -38,7 +38,7 @@ func TestLeaderTakesOnlyNewerAccessFromTheSameBackup(t *testing.T) {
 			equal(t, "refused", rpc.CodeOf(err) == rpc.CodeInvalid, refused)
 			if refused {
 				wantError(t, err, "stop the cluster and node n4")
-				wantError(t, err, "restore into new ones with --with-access")
+				wantError(t, err, "restore into new ones")
 				wantError(t, err, "stop node n4, move this directory aside")
 				wantError(t, err, "start it with --join (and --join-token-file")
 			}

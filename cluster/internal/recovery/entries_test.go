@@ -60,13 +60,13 @@ func wantNewNode(t *testing.T, dir string) {
 
 func TestRestoreSetsAsideExactlyTheEntriesOfTheCluster(t *testing.T) {
 	dir := fullDir(t)
-	saved, err := Restore(dir, fsm.New(fsm.Config{}).View(), noon)
+	saved, err := Restore(dir, StateFiles(dir), fsm.New(fsm.Config{}).View(), noon)
 	check(t, err)
 	wantEntries(t, saved, raftEntries+spoolEntries+clusterEntries)
 	wantEntries(t, dir, nodeEntries+fixedEntries+"identity.json restored backup-before-restore-20260102T120000Z")
 	wantNewNode(t, dir)
 
-	again, err := Restore(dir, fsm.New(fsm.Config{}).View(), noon)
+	again, err := Restore(dir, StateFiles(dir), fsm.New(fsm.Config{}).View(), noon)
 	check(t, err)
 	if again != saved+"-2" {
 		t.Errorf("a second restore in the same second uses %s", again)
@@ -139,7 +139,7 @@ func TestRestoreThatCannotWriteMovesNothingAndKeepsTheStartBlocked(t *testing.T)
 	for _, name := range []string{restoringFile, stagingDir} { // a file is in the way of the staging directory
 		check(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 	}
-	saved, err := Restore(dir, fsm.New(fsm.Config{}).View(), noon)
+	saved, err := Restore(dir, StateFiles(dir), fsm.New(fsm.Config{}).View(), noon)
 	if err == nil || saved != "" {
 		t.Errorf("Restore = %q, %v; want only an error", saved, err)
 	}

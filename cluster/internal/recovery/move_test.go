@@ -25,7 +25,7 @@ func TestRestoreRefusesALinkAndChangesNothing(t *testing.T) {
 		dir := poisonedDir(t)
 		check(t, os.Symlink(t.TempDir(), filepath.Join(dir, name)))
 		before := tree(t, dir)
-		_, err := Restore(dir, fsm.New(fsm.Config{}).View(), time.Now())
+		_, err := Restore(dir, StateFiles(dir), fsm.New(fsm.Config{}).View(), time.Now())
 		if err == nil || !strings.Contains(err.Error(), name+" is a symbolic link") {
 			t.Errorf("Restore with a link at %s = %v", name, err)
 		}
@@ -38,7 +38,7 @@ func TestRestoreRefusesALinkAndChangesNothing(t *testing.T) {
 func TestRestoreIntoALinkedDirectorySetsTheClustersFilesAside(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	check(t, os.Symlink(poisonedDir(t), dir), os.WriteFile(filepath.Join(dir, "missed-withdrawal"), nil, 0o600))
-	saved, err := Restore(dir, fsm.New(fsm.Config{}).View(), time.Now())
+	saved, err := Restore(dir, StateFiles(dir), fsm.New(fsm.Config{}).View(), time.Now())
 	check(t, err)
 	if !HasRestored(dir) || !exists(filepath.Join(saved, "missed-withdrawal")) {
 		t.Errorf("files after the restore: %q", tree(t, dir+"/"))

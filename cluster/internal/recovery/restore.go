@@ -24,7 +24,7 @@ const (
 	stagingDir = "restoring.tmp"
 )
 
-// StateFiles returns the entries of dir that [Restore] sets aside.
+// StateFiles returns the entries of dir that [Restore] can set aside.
 func StateFiles(dir string) (found []string) {
 	for _, name := range datadir.Restore.Names() {
 		if exists(filepath.Join(dir, name)) {
@@ -35,14 +35,14 @@ func StateFiles(dir string) (found []string) {
 }
 
 // Restore makes dir the directory of a new node that holds a restored state. It returns the directory to which it has
-// moved the old files, or "" if there were none.
+// moved old, a part of the [StateFiles], or "" if that is empty.
 //
 // Everything that needs space is written before the first file moves, and a move that fails is undone.
-func Restore(dir string, state *fsm.View, now time.Time) (saved string, err error) {
+func Restore(dir string, old []string, state *fsm.View, now time.Time) (saved string, err error) {
 	if err := CheckMovable(dir); err != nil {
 		return "", fmt.Errorf("%w; nothing was changed", err)
 	}
-	r := restoration{dir: dir, old: StateFiles(dir), repeated: exists(filepath.Join(dir, restoringFile))}
+	r := restoration{dir: dir, old: old, repeated: exists(filepath.Join(dir, restoringFile))}
 	if len(r.old) > 0 {
 		r.aside = datadir.BeforeRestore.Path(dir, now)
 	}

@@ -226,15 +226,15 @@ func TestCommandsPointOutMistakes(t *testing.T) {
 		{"cert revoke " + strings.Repeat("0", 32), "no running node has seen"},
 		{"export " + t.TempDir(), "the revocation of 1 certificate"},
 		{"status", ":4222  loopback and 198.51.100.0/24"},
-		{"backup " + backup, "--with-access restores"},
+		{"backup " + backup, "2 tokens"},
 	} {
 		o := s.as(s.root, strings.Fields(step[0])...)
 		if wantPart(t, step[0], o.Stdout+o.Stderr, step[1]); strings.Contains(o.Stdout, "cert:root loses") {
 			t.Errorf("the administrator is listed: %v", o)
 		}
 	}
-	wantPart(t, "a plain restore", floetest.StartNode(t, "fresh").Floe("restore", backup).Stderr,
-		"only --with-access restores the access default deny; only --with-access restores the revocation of 1 certificate")
+	wantPart(t, "an open copy", floetest.StartNode(t, "fresh").Floe("restore", backup, "--with-access=false", "--standby").Stderr,
+		"the access default deny, 1 revoked certificate")
 	s.must(team, "status")
 	s.refused(team, "the access default is deny", "topics")
 	s.refused(team, "the access default is deny", "routes", "show")

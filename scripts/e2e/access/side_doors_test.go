@@ -201,13 +201,13 @@ func TestRestoreWithAccess(t *testing.T) {
 	}
 
 	open := &site{Node: floetest.StartNode(t, "open"), t: t}
-	open.refused(open.root, "not taken with the role cluster", "restore", "--with-access", partial)
-	warning := open.as(open.root, "restore", full).Stderr
-	wantPart(t, "restore", warning, "the source cluster had 3 tokens and 1 grant")
+	open.refused(open.root, "not taken with the role cluster", "restore", partial)
+	warning := open.as(open.root, "restore", "--with-access=false", full).Stderr
+	wantPart(t, "restore", warning, "left out: 3 tokens and 1 grant")
 	wantPart(t, "restore", warning, "its API is open")
 
 	closed := &site{Node: floetest.StartNode(t, "closed"), t: t}
-	wantPart(t, "restore", closed.admin("restore", "--with-access", full), "restored 3 tokens and 1 grant")
+	wantPart(t, "restore", closed.admin("restore", full), "restored 3 tokens and 1 grant")
 	for range 2 {
 		_, err := closed.http(principal{}).Topics(t.Context())
 		if e, ok := errors.AsType[*api.Error](err); !ok || e.Kind != api.Unauthorized {

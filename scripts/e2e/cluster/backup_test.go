@@ -48,7 +48,7 @@ func TestBackupAndRestore(t *testing.T) {
 	queried := fresh.Followers()[0]
 	ownID := queried.MustStatus().ClusterID
 	var r api.Restored
-	if err := json.Unmarshal([]byte(queried.Must("restore", "--json", file)), &r); err != nil {
+	if err := json.Unmarshal([]byte(queried.Must("restore", "--json", "--take-over", file)), &r); err != nil {
 		t.Fatal(err)
 	}
 	if r.Digest != header.Digest || r.ClusterID != ownID || r.From != header.ClusterID || ownID == header.ClusterID {

@@ -231,7 +231,7 @@ func TestReleaseBackupRestores(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := floetest.StartCluster(t, 3)
-		c.Nodes[1].Must("restore", "--with-access", r.backup())
+		c.Nodes[1].Must("restore", "--take-over", r.backup())
 		useToken(c, dir)
 		_, want, _ := strings.Cut(string(held), "\n")        // the first line is the cluster's id
 		want = strings.Replace(want, "\nstandby\n", "\n", 1) // a restore keeps the mode of the new cluster

@@ -148,7 +148,7 @@ func TestCommandFromStatusPointsLinkAndBacklogAtRestoredCluster(t *testing.T) {
 		if out := l.sender.Floe(command...); !strings.Contains(out.Stderr, `no such topic: "B"`) {
 			t.Fatalf("before the restore: %v", out)
 		}
-		far.Must("restore", backup)
+		far.Must("restore", "--take-over", backup)
 		if out := l.sender.Floe("clusters", "add", "east", far.Peer()); !strings.Contains(out.Stderr, "add --replace") {
 			t.Fatalf("without --replace: %v", out)
 		}

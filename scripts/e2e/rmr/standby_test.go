@@ -72,7 +72,7 @@ func TestRestoreFindsAMovedOriginalThroughItsApplication(t *testing.T) {
 		}
 	}
 	moved := floetest.StartNode(t, "moved")
-	expect(moved.Floe("restore", file), false)
+	expect(moved.Floe("restore", "--take-over", file), false)
 	moved.Must("routes", "load", harness.TempFile(t, "newrt|start\nmse|1000|-1|127.0.0.1:2\nnewrt|end\n"))
 	waitTables(t, apps, routeTable(moved))
 

@@ -42,7 +42,7 @@ func (o *Operator) restore(ctx context.Context, s *site, newMachines bool) error
 	if err := o.joinOthers(ctx, s, first); err != nil {
 		return err
 	}
-	if _, err := first.Command(ctx, "restore", "--with-access", o.backupFile(s)); err != nil {
+	if _, err := first.Command(ctx, "restore", "--take-over", o.backupFile(s)); err != nil {
 		return err
 	}
 	if err := o.programs.Repair(ctx, func() error { return o.register(ctx, "--replace") }); err != nil {

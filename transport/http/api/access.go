@@ -96,6 +96,8 @@ type Decision struct {
 
 // RestoredAccess describes the tokens and grants after a restore.
 type RestoredAccess struct {
+	// Taken is true if the restore takes the backup's access, and false if the cluster keeps only its own.
+	Taken bool `json:"taken"`
 	// Tokens and Grants are the numbers that were added from the backup.
 	Tokens int `json:"tokens"`
 	Grants int `json:"grants"`

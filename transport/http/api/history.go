@@ -2,6 +2,8 @@ package api
 
 import (
 	"time"
+
+	"floe/transport/internal/brief"
 )
 
 // History lists the latest changes.
@@ -125,4 +127,14 @@ type Takeover struct {
 	Standby bool `json:"standby"`
 	// Original is the evidence that the original still runs, if there is any.
 	Original string `json:"original,omitempty"`
+	// Taken names the RMR applications, Ice subscribers and links that the cluster takes over from another one. If there are
+	// any, the restore needs the parameter takeover.
+	Taken []string `json:"taken,omitempty"`
+}
+
+// Refusal returns the error of a restore that may not take over the clients in Taken.
+func (t Takeover) Refusal() error {
+	return &Error{Kind: InUse, Message: "this restore would take over the clients of another cluster, which may still run where this " +
+		"machine cannot reach it: " + brief.Join(t.Taken, ", ") + "; nothing was changed. If that cluster is gone, add --take-over; " +
+		"for a rehearsal, add --standby (over HTTP: takeover or standby)"}
 }

@@ -21,8 +21,10 @@ type Plan struct {
 	Refusal string `json:"refusal,omitempty"`
 	// RaisesVersion is false. The cluster version rises by itself, and not through a change.
 	RaisesVersion bool `json:"raises_version,omitempty"`
-	// Takeover is set for a restore that may affect another cluster's RMR applications, if the request asks for it.
+	// Takeover is set for a restore that may affect another cluster's clients, if the request asks for it.
 	Takeover *Takeover `json:"takeover,omitempty"`
+	// Access is set for a restore.
+	Access *RestoredAccess `json:"access,omitempty"`
 }
 
 // Gain is access that a principal did not have before a change.

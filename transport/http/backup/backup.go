@@ -73,6 +73,9 @@ func (h Header) Addresses() []string {
 	return strings.FieldsFunc(h.Peers, func(r rune) bool { return r == ',' })
 }
 
+// LacksAccess reports whether the backup was taken without the tokens, grants and revocations that its cluster had.
+func (h Header) LacksAccess() bool { return !h.Access && (h.Deny || h.Tokens+h.Grants+h.Revoked > 0) }
+
 // Write writes a backup with header h. It calls content to write the content.
 func Write(to io.Writer, h Header, content func(io.Writer) error) error {
 	text, err := json.Marshal(h)

@@ -69,7 +69,8 @@ type upload struct {
 
 // Restore loads a backup of size bytes into a cluster that no user has changed yet. open must return a reader at the
 // start of the backup; it is called once for each node that is tried. Restore fails with [api.BadRequest] if the backup
-// is invalid, and with [api.InUse] if the cluster is not empty. In both cases nothing is changed.
+// is invalid, and with [api.InUse] if the cluster is not empty or the restore needs one of the [RestoreOptions]. Nothing is
+// changed then. A cluster without tokens and grants gets those of the backup.
 func (c *Client) Restore(ctx context.Context, open func() io.Reader, size int64) (api.Restored, error) {
 	return c.RestoreWith(ctx, open, size, RestoreOptions{})
 }
@@ -90,13 +91,14 @@ func (c *Client) RestoreReplacing(ctx context.Context, open func() io.Reader, si
 
 // RestoreOptions are the parameters of [Client.RestoreWith].
 type RestoreOptions struct {
-	// Access adds the backup's tokens and grants.
-	Access bool
+	// Access takes the backup's tokens and grants even if the cluster's are newer or unrelated. NoAccess never takes them.
+	Access, NoAccess bool
 	// Replace restores into a cluster that clients have changed.
 	Replace bool
 	// Standby leaves the applications and subscribers of the backup's cluster alone.
 	Standby bool
-	// Takeover makes [Client.Plan] set [api.Plan.Takeover], which can take 18 s.
+	// Takeover permits taking over another cluster's RMR applications, Ice subscribers and links. It also makes
+	// [Client.Plan] set [api.Plan.Takeover], which can take 18 s.
 	Takeover bool
 }
 
@@ -107,6 +109,9 @@ func (c *Client) RestoreWith(ctx context.Context, open func() io.Reader, size in
 		if on {
 			q.Set(name, "true")
 		}
+	}
+	if o.NoAccess {
+		q.Set("with_access", "false")
 	}
 	return change[api.Restored](ctx, c, http.MethodPost, "/v1/restore", q, upload{open, size})
 }

@@ -111,5 +111,7 @@ survivors: ""
 preview: false
 # For helm template only: the pod whose volume templates/restore.yaml restores a backup into.
 restore: ""
-# Gives that restore --standby. Always set it for a rehearsal.
+# More flags for that restore, such as --take-over.
+restoreArgs: []
+# Gives that restore --standby, for a rehearsal.
 restoreStandby: false

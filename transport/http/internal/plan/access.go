@@ -25,6 +25,9 @@ func (t Transition) OpensCluster() bool {
 
 // Gains lists who may do something after the change that was refused before.
 func (t Transition) Gains() (all []api.Gain) {
+	if !t.TLS && !t.Before.RestrictsAccess() { // nothing was refused
+		return nil
+	}
 	if t.OpensCluster() {
 		all = append(all, api.Gain{Who: access.Anonymous, Text: "without its last token, the cluster needs no credentials"})
 	}

@@ -81,7 +81,7 @@ func printBackupContent(s *command.Session, h backup.Header) {
 	s.Linef("cluster %s at index %d, digest %s", h.ClusterID, h.Index, h.Digest)
 	s.Linef("%s", contentText(h.Topics, h.Links, h.Subscribers, h.Groups, h.Routes, h.MEIDs))
 	if h.Access {
-		s.Linef("%s, which floe restore --with-access restores", accessText(h.Tokens, h.Grants))
+		s.Linef("%s", accessText(h.Tokens, h.Grants))
 	} else if h.Tokens+h.Grants > 0 {
 		s.Linef("left out: %s, which only the role cluster can back up", accessText(h.Tokens, h.Grants))
 	}
@@ -150,30 +150,6 @@ type badBackupError struct {
 func (e *badBackupError) Error() string { return e.name + ": " + e.cause.Error() }
 
 func (e *badBackupError) Unwrap() error { return e.cause }
-
-// accessWarning returns what an operator must know if a restore leaves the cluster less protected than its source.
-func accessWarning(source backup.Header, now *api.RestoredAccess, withAccess bool) string {
-	var parts []string
-	if source.Tokens+source.Grants > 0 && !withAccess {
-		parts = append(parts, fmt.Sprintf("the source cluster had %s, which were not restored (see --with-access)",
-			accessText(source.Tokens, source.Grants)))
-	}
-	if source.Access && withAccess {
-		parts = append(parts, "tokens, grants and certificates that were withdrawn after "+source.Time+
-			" may work again: check floe token list and floe access list, and withdraw them again")
-	}
-	if source.Deny && !withAccess {
-		parts = append(parts, "only --with-access restores the access default deny")
-	}
-	if source.Revoked > 0 && !withAccess {
-		parts = append(parts, "only --with-access restores the revocation of "+api.Plural(source.Revoked, "certificate"))
-	}
-	if now != nil && now.Open {
-		parts = append(parts, "this cluster has no tokens, so unless it uses TLS, its API is open to anyone who reaches it; "+
-			"floe token add NAME --role cluster turns on authentication")
-	}
-	return strings.Join(parts, "; ")
-}
 
 func accessText(tokens, grants int) string {
 	return api.Plural(tokens, "token") + " and " + api.Plural(grants, "grant")

@@ -30,21 +30,25 @@ With --data, restore into the directory of a stopped node, and set its old state
 aside. Do that on every node, then start them: they bootstrap a new cluster that
 has the backup before its first client.
 
-Always rehearse with --standby, which leaves the clients of the backup's cluster
-alone. Without it, the restored cluster takes them over unless it finds that
-cluster running; on a terminal it asks first. A truncated or corrupt file changes
-nothing. Tokens and grants are restored only with --with-access. If FILE is -, the
-backup is read from standard input.`,
+The target gets the backup's tokens, grants and revocations, unless its own
+continue them. If its own are unrelated, the restore needs --with-access.
+
+If it finds the backup's cluster running, the restored one is in standby.
+Otherwise, taking over that cluster's RMR applications, Ice subscribers and links
+needs --take-over, or a yes on a terminal. Rehearse with --standby. A truncated or
+corrupt file changes nothing. If FILE is -, the backup is read from standard input.`,
 		Flags: func(f *pflag.FlagSet) {
 			f.Bool("with-access", false,
-				"also restore the token hashes and grants; those that the cluster has take precedence, except in a directory that is older than the backup")
+				"add the backup's tokens and grants even to newer or unrelated ones; with =false, leave them out")
 			command.AddDataDirFlag(f, "restore into the data directory `DIR` of a stopped node")
 			f.Bool("replace", false, "replace the state of a cluster that is in use, after listing and saving it")
 			f.Var(flagvalue.Text(""), "save", "new `FILE` for the state that --replace replaces; by default before-restore-TIME.backup")
 			command.AddDiffFlag(f)
-			f.Bool("yes", false, "do not ask before replacing a state, widening access or taking over RMR applications")
-			f.Bool("standby", false, "be in standby even if the backup's cluster does not respond")
-			for _, name := range []string{"replace", "save", "yes"} {
+			f.Bool("yes", false, "do not ask before replacing a state or widening access")
+			f.Bool("take-over", false, "take over the RMR applications, Ice subscribers and links of the backup's cluster, which is gone")
+			f.Bool("standby", false, "leave the clients of the backup's cluster alone, even if it does not respond")
+			f.Var(flagvalue.Text(""), "flags-in", "the `PLACE` that a refusal names for adding a flag, such as a value of a Helm chart")
+			for _, name := range []string{"replace", "save", "yes", "take-over"} {
 				flagvalue.MarkNotInherited(f, name)
 			}
 		},
@@ -57,8 +61,6 @@ type restoreResult struct {
 	api.Restored
 	// Saved is the file or directory that has the replaced state.
 	Saved string `json:"saved,omitempty"`
-
-	restricted bool // the restored directory has tokens, grants, revocations or the access default deny
 }
 
 func runRestore(ctx context.Context, s *command.Session, c *command.Call) error {
@@ -68,6 +70,8 @@ func runRestore(ctx context.Context, s *command.Session, c *command.Call) error 
 		return command.Usagef("--replace is for a running cluster; --data always sets the old state aside")
 	case c.Flags.Changed("save") && !c.Bool("replace"):
 		return command.Usagef("--save needs --replace")
+	case c.Bool("take-over") && c.Bool("standby"):
+		return command.Usagef("--take-over and --standby are mutually exclusive")
 	}
 	file, err := readBackup(ctx, s, c.Args[0])
 	if errors.As(err, new(*badBackupError)) {
@@ -90,17 +94,16 @@ func runRestore(ctx context.Context, s *command.Session, c *command.Call) error 
 	if err != nil || c.DryRun() {
 		return err
 	}
-	warning := accessWarning(file.header, result.Access, c.Bool("with-access"))
-	if offline {
-		warning = dirAccessWarning(file.header, result, c.Bool("with-access"))
-	}
-	if warning != "" {
-		defer s.Warn("warning", errors.New(warning))
-	}
-	if warning := takeoverWarning(result.Restored, offline); warning != "" {
-		defer s.Warn("warning", errors.New(warning))
-	}
+	defer warnOfRestoredAccess(s, c, file.header, result.Access)
 	return s.Print(result, func() { printRestored(s, c, result) })
+}
+
+// needsFlag adds to a refusal where to put the flag that it names.
+func needsFlag(c *command.Call, refusal error) error {
+	if place := c.Text("flags-in"); place != "" {
+		return fmt.Errorf("%w; put the flag in %s", refusal, place)
+	}
+	return refusal
 }
 
 func (f backupFile) open() io.Reader { return bytes.NewReader(f.data) }
@@ -109,7 +112,7 @@ func printRestored(s *command.Session, c *command.Call, r restoreResult) {
 	s.Linef("restored from cluster %s at index %d into %s", r.From, r.FromIndex, cmp.Or(c.Text("data"), "cluster "+r.ClusterID))
 	s.Linef("%s", contentText(r.Topics, r.Links, r.Subscribers, r.Groups, r.Routes, r.MEIDs))
 	s.Linef("digest %s", r.Digest)
-	if a := r.Access; c.Bool("with-access") && a != nil {
+	if a := r.Access; a != nil && a.Tokens+a.Grants+len(a.Skipped) > 0 {
 		s.Linef("restored %s", accessText(a.Tokens, a.Grants))
 		s.PrintEach("kept this cluster's own %s", a.Skipped)
 	}
@@ -140,8 +143,8 @@ func restoreReplacing(ctx context.Context, s *command.Session, c *command.Call, 
 			return command.Preview{}, err
 		}
 		after := current
-		if c.Bool("with-access") {
-			after, _, err = current.AddAccess(content)
+		if takesAccess(c, planned.Access) {
+			after, err = fsm.CommitRestore{Access: true}.Preview(current, content)
 			if err != nil {
 				return command.Preview{}, err
 			}
@@ -149,7 +152,7 @@ func restoreReplacing(ctx context.Context, s *command.Session, c *command.Call, 
 		planned.Warnings = append(planned.Warnings, keptAccessWarnings(file.header, current, content, after)...)
 		p := restorePreview(c, planned, command.AskAlways, func(s *command.Session) { printReplaced(s, current, content, planned) })
 		p.Value = replacementOf(current, content, planned)
-		return p, nil
+		return p, checkTakeover(s, c, planned)
 	}
 	commit := func(bool) error {
 		result.Saved = cmp.Or(c.Text("save"), "before-restore-"+time.Now().UTC().Format("20060102T150405.000Z")+".backup")

@@ -2,11 +2,16 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
+
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/http"
@@ -28,51 +33,46 @@ func restrictionsOf(source backup.Header) (all []string) {
 	return all
 }
 
-// lacksAccess reports whether a backup was taken without the tokens and grants that its cluster had.
-func lacksAccess(source backup.Header) bool { return !source.Access && len(restrictionsOf(source)) > 0 }
+func isRestricted(source backup.Header) bool { return len(restrictionsOf(source)) > 0 }
 
-// restrictsAccess reports whether v has tokens, grants, revocations or the access default deny.
-func restrictsAccess(v *fsm.View) bool {
-	return v.HasRights() || v.Grants.Len() > 0 || !v.Grants.Policy().IsZero()
+// accessOverride returns the value of --with-access, or nil if the restore decides.
+func accessOverride(c *command.Call) *bool {
+	if !c.Flags.Changed("with-access") {
+		return nil
+	}
+	return new(c.Bool("with-access"))
 }
 
-// sameAccess reports whether two states have the same access tokens, grants and access policy.
-func sameAccess(a, b *fsm.View) bool {
-	x, y := a.KeptAccess(), b.KeptAccess()
-	return equalItems(x.Tokens, y.Tokens) && equalItems(x.Grants, y.Grants) &&
-		x.Policy.Deny == y.Policy.Deny && slices.Equal(x.Policy.Revoked, y.Policy.Revoked)
-}
-
-func equalItems[T any](a, b []T) bool {
-	return slices.EqualFunc(a, b, func(x, y T) bool { return reflect.DeepEqual(x, y) })
+// takesAccess reports whether a restore takes the backup's access. An older node does not say so, and follows the flag.
+func takesAccess(c *command.Call, access *api.RestoredAccess) bool {
+	return c.Bool("with-access") || access != nil && access.Taken
 }
 
 // keptAccessWarnings names whom the state after admits although the backup does not. A restore of content has made after
 // of old. The list does not depend on which is newer, because an old image that has run looks like a newer state.
 func keptAccessWarnings(source backup.Header, old, content, after *fsm.View) []string {
-	predates := old.Predates(content)
+	lineage := old.LineageTo(content)
 	switch {
-	case !restrictsAccess(old): // accessWarning and dirAccessWarning cover this
+	case !old.RestrictsAccess(): // accessWarnings covers this
 		return nil
-	case lacksAccess(source) && predates:
+	case source.LacksAccess() && lineage == fsm.Behind:
 		return []string{"the tokens and grants that stay are older than the backup, which has none to replace them, " +
 			"so access that was withdrawn before the backup may work again: check floe token list and floe access list"}
-	case lacksAccess(source):
+	case source.LacksAccess():
 		return nil
 	}
 	admitted := admittedBeyond(content, after)
 	if len(admitted) == 0 {
 		return nil
 	}
-	const remedy = "withdraw what should not work, or restore into empty directories with --with-access"
-	advice := "floe cannot tell whether the tokens and grants that stay are newer than the backup; " + remedy
-	switch {
-	case predates:
-		advice = "the tokens and grants that stay are older than the backup; " + remedy
-	case old.ClusterID == content.ClusterID: // empty directories would bring back what was withdrawn after the backup
-		advice = "the tokens and grants that stay have changed since the backup; if they come from an old image, withdraw what should not work"
-	}
-	warnings := []string{advice}
+
+	const remedy = "withdraw what should not work, or restore into empty directories"
+	warnings := []string{map[fsm.Lineage]string{
+		fsm.Behind: "the tokens and grants that stay are older than the backup; " + remedy,
+		fsm.Apart:  "floe cannot tell whether the tokens and grants that stay are newer than the backup; " + remedy,
+		// Empty directories would bring back what was withdrawn after the backup.
+		fsm.Continues: "the tokens and grants that stay have changed since the backup; if they come from an old image, withdraw what should not work",
+	}[lineage]}
 	for _, text := range admitted {
 		warnings = append(warnings, "unlike in the backup, "+text)
 	}
@@ -104,28 +104,32 @@ func admittedBeyond(saved, v *fsm.View) (all []string) {
 	return all
 }
 
-// dirAccessWarning is accessWarning for a restore into a data directory. Its advice follows what the directory holds.
-func dirAccessWarning(source backup.Header, result restoreResult, withAccess bool) string {
-	omitted := strings.Join(restrictionsOf(source), ", ")
-	if withAccess || omitted == "" {
-		warning := accessWarning(source, result.Access, withAccess)
-		if warning == "" {
-			return ""
-		}
-		return warning + "; wait with that until all nodes have joined, because another may bring newer tokens and grants"
+// warnOfRestoredAccess says what the operator must know about the access after a restore.
+func warnOfRestoredAccess(s *command.Session, c *command.Call, source backup.Header, now *api.RestoredAccess) {
+	switch {
+	case !isRestricted(source):
+	case takesAccess(c, now):
+		s.Warn("warning", errors.New("tokens, grants and certificates that were withdrawn after "+source.Time+
+			" may work again: check floe token list and floe access list, and withdraw them again"))
+		console.Fprintf(s.Err, "note: if you have no administrator's secret, run this on a node's machine: %s\n", rescueCommand(c))
+	case accessOverride(c) != nil:
+		s.Warn("warning", errors.New("the backup's access was left out: "+strings.Join(restrictionsOf(source), ", ")))
+	default:
+		console.Fprintf(s.Err, "note: the tokens and grants stay as they were, because they are as new as the backup's; "+
+			"--with-access adds those that have been removed since\n")
 	}
 
-	remedy := "repeat this restore with --with-access before you start the node"
-	if !source.Access {
-		remedy = "this backup lacks them, so restore a backup that was taken with the role cluster, with --with-access, " +
-			"or keep clients away until you have added them again"
+	if now != nil && now.Open {
+		warning := "this cluster has no tokens, so unless it uses TLS, its API is open to anyone who reaches it; " +
+			"floe token add NAME --role cluster turns on authentication"
+		if command.UsesDataDir(c.Flags) {
+			warning += "; wait with that until all nodes have joined, because another may bring newer tokens and grants"
+		}
+		s.Warn("warning", errors.New(warning))
 	}
-	if !result.restricted {
-		return "the backup's cluster had " + omitted + ", but this directory has no tokens, grants or revocations; " + remedy
-	}
-	warning := "this directory keeps its own tokens, grants and revocations; the backup's were not restored (" + omitted + ")"
-	if result.Access.Open {
-		warning += "; it has no tokens, so unless the cluster uses TLS, its API is open"
-	}
-	return warning + "; if the directory's are not this cluster's, as after a start on an empty disk: " + remedy
+}
+
+// rescueCommand returns the command that adds an administrator without any secret.
+func rescueCommand(c *command.Call) string {
+	return "floe token add rescue --role cluster --data " + shellescape.Quote(cmp.Or(c.Text("data"), "DIR"))
 }

@@ -1,69 +1,67 @@
 package backup
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"floe/cluster"
+	"floe/cluster/datadir"
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/fsm"
 	"floe/topics/access"
-	"floe/transport/http/api"
 	"floe/transport/http/backup"
 )
 
-const (
-	adviceToRepeat = "no tokens, grants or revocations; repeat this restore with --with-access before you start the node"
-	keepsItsOwn    = "keeps its own"
-)
-
-func TestRestoreAdvisesWithAccessUntilTheDirectoryRestrictsAccess(t *testing.T) {
+func TestRestoreSaysWhoseAccessTheDirectoryHas(t *testing.T) {
+	const taken, leftOut, kept = "floe token add rescue --role cluster --data /", "the backup's access was left out: ", "stay as they were"
 	for _, restrict := range []string{
-		"access grant cert:app --publish a --yes", "cert revoke " + strings.Repeat("5a", 16),
+		"access grant cert:app --publish a --yes", "cert revoke " + strings.Repeat("5a", 16), "token add root --role cluster",
 	} {
 		_, address := clitest.StartNode(t)
 		file := filepath.Join(t.TempDir(), "backup")
-		clitest.MustRun(t, address, strings.Fields(restrict)...)
-		clitest.MustRun(t, address, "backup", file)
+		secret, _ := clitest.MustRun(t, address, strings.Fields(restrict)...)
+		args := []string{"backup", file}
+		if strings.HasPrefix(restrict, "token") {
+			args = append(args, "--token-file", clitest.WriteTemp(t, "token", secret))
+		}
+		clitest.MustRun(t, address, args...)
 		startedEmpty, _ := stoppedNode(t)
 		for _, data := range []string{startedEmpty, filepath.Join(t.TempDir(), "missing")} {
-			for _, step := range []struct{ flag, want, unwanted string }{
-				{"--with-access=false", adviceToRepeat, keepsItsOwn},
-				{"--with-access", "may work again", "repeat this restore"},
-				{"--with-access=false", keepsItsOwn, adviceToRepeat},
-			} {
-				_, out, errs := clitest.RunPatiently(t, nil, "restore", file, "--yes", "--data", data, step.flag)
-				if !strings.Contains(errs, step.want) || strings.Contains(errs, step.unwanted) {
-					t.Errorf("%s, %+v: got %s", restrict, step, errs)
-				}
-				if !strings.Contains(out, "restore the same file on any other node") {
-					t.Errorf("%s, %+v: got %s", restrict, step, out)
+			for _, step := range []struct{ flag, want string }{{"--with-access=false", leftOut}, {"--yes", taken}, {"--yes", kept}} {
+				wantOutput(t, 0, map[string]bool{
+					taken: step.want == taken, leftOut: step.want == leftOut, kept: step.want == kept, "widens access": false,
+					"restore the same file on any other node": true,
+				}, "restore", file, "--yes", "--data", data, step.flag)
+				state, err := cluster.ReadState(data)
+				must(t, err)
+				if state.RestrictsAccess() == (step.want == leftOut) {
+					t.Errorf("%s, %+v: restricts access = %t", restrict, step, state.RestrictsAccess())
 				}
 			}
 		}
 	}
 }
 
-func TestDirAccessWarningNamesWhatIsMissingAndARemedyThatWorks(t *testing.T) {
-	for _, test := range []struct {
-		source           backup.Header
-		restricted, open bool
-		want             string
-	}{
-		{source: backup.Header{Access: true, Tokens: 1}, want: "had 1 token and 0 grants, but this directory has " + adviceToRepeat},
-		{source: backup.Header{Access: true, Deny: true}, want: "had the access default deny, but"},
-		{source: backup.Header{Access: true, Revoked: 1}, want: "had 1 revoked certificate, but"},
-		{source: backup.Header{Tokens: 1}, want: "restore a backup that was taken with the role cluster"},
-		{source: backup.Header{Access: true, Tokens: 1}, restricted: true, open: true, want: "its API is open"},
-		{source: backup.Header{Access: true, Tokens: 1}, restricted: true, want: "0 grants); if the directory's are not"},
-		{open: true, want: "turns on authentication; wait with that"},
-		{restricted: true, want: ""},
-	} {
-		result := restoreResult{restricted: test.restricted}
-		result.Access = &api.RestoredAccess{Open: test.open}
-		got := dirAccessWarning(test.source, result, false)
-		if !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
-			t.Errorf("%+v: got %q", test, got)
+func TestRestoreKeepsTheGossipKeysOnlyOfADirectoryThatContinuesTheBackup(t *testing.T) {
+	var h accessHistory // the cluster is open
+	data, file := t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	h.run(t, data, func(func(string) string) {})
+	older := copyOfDir(t, data)
+	h.run(t, data, func(floe func(string) string) {
+		floe("create saved")
+		floe("backup " + file)
+	})
+	foreign, _ := stoppedNode(t)
+	for dir, keeps := range map[string]bool{data: true, older: false, foreign: false} {
+		keys := filepath.Join(dir, datadir.GossipKeys)
+		must(t, os.WriteFile(keys, []byte("rotated"), 0o600))
+		for range 2 { // an interrupted restore is repeated
+			wantOutput(t, 0, nil, "restore", file, "--data", dir, "--yes")
+			if _, err := os.Stat(keys); (err == nil) != keeps {
+				t.Errorf("keeps = %t: %v", keeps, err)
+			}
 		}
 	}
 }
@@ -85,17 +83,19 @@ func outdatedNode(t *testing.T) (older, file string) {
 func TestRestoreOverAnOlderDirectoryReportsOnlyTheBackupsAccess(t *testing.T) {
 	older, file := outdatedNode(t)
 	wantOutput(t, 0, map[string]bool{"restored 0 tokens and 1 grant": true, "kept this cluster's own": false},
-		"restore", file, "--data", older, "--yes", "--with-access")
+		"restore", file, "--data", older, "--yes")
 }
 
 func TestBackupWithoutAccessWarnsOfAnOlderDirectory(t *testing.T) {
 	older, file := outdatedNode(t)
 	editBackupHeader(t, file, func(h *backup.Header) { h.Access = false })
+	runKeeping(t, older, 1, "--with-access=false (over HTTP: with_access=false); nothing was changed; put the flag in restoreArgs",
+		"restore", file, "--data", older, "--yes", "--flags-in", "restoreArgs")
 	wantOutput(t, 0, map[string]bool{"older than the backup, which has none to replace them": true, "unlike in the backup": false},
-		"restore", file, "--data", older, "--yes")
+		"restore", file, "--data", older, "--yes", "--with-access=false")
 }
 
-func TestReplacingAnOlderClusterNamesWhomItStillAdmits(t *testing.T) {
+func TestReplacingAnOlderClusterGivesItOnlyTheBackupsAccess(t *testing.T) {
 	older, file := outdatedNode(t)
 	_, address := clitest.StartNode(t, "--id", "n1", "--data", older, "--stop-timeout", "100ms")
 	for range 20 { // its index passes the backup's
@@ -103,7 +103,12 @@ func TestReplacingAnOlderClusterNamesWhomItStillAdmits(t *testing.T) {
 		clitest.MustRun(t, address, "destroy", "later", "--yes")
 	}
 	wantOutput(t, 0, map[string]bool{"are older than the backup": true, "unlike in the backup, cert:app gains publish on private": true},
-		"restore", file, "--addr", address, "--replace", "--with-access", "--diff")
+		"restore", file, "--addr", address, "--replace", "--with-access=false", "--diff")
+	wantOutput(t, 0, map[string]bool{"unlike in the backup": false, "restored 0 tokens and 1 grant": true},
+		"restore", file, "--addr", address, "--replace", "--yes", "--save", filepath.Join(t.TempDir(), "saved"))
+	if grants, _ := clitest.MustRun(t, address, "access", "list"); strings.Contains(grants, "private") || !strings.Contains(grants, "public") {
+		t.Errorf("the grants are not the backup's: %s", grants)
+	}
 }
 
 func TestEachDifferenceInAccessCounts(t *testing.T) {
@@ -125,14 +130,14 @@ func TestEachDifferenceInAccessCounts(t *testing.T) {
 		"certificate 5a of cert:app is":      revoking(access.Revocation{ID: "5a", Who: "cert:app"}),
 		"certificates of cert:app are valid": revoking(access.RevocationOfName("cert:app", 1, nil)),
 	} {
-		if sameAccess(open, saved) || !sameAccess(saved, saved) {
-			t.Errorf("%s: sameAccess misses the difference", want)
+		if fsm.SameAccess(open, saved) || !fsm.SameAccess(saved, saved) {
+			t.Errorf("%s: SameAccess misses the difference", want)
 		}
 		if got := admittedBeyond(saved, open); len(got) != 1 || !strings.Contains(got[0], want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if !sameAccess(open, viewWith(nil, access.Policy{}, fsm.Token{Name: "join"})) {
+	if !fsm.SameAccess(open, viewWith(nil, access.Policy{}, fsm.Token{Name: "join"})) {
 		t.Error("a join token counts as access, although no backup has one")
 	}
 }

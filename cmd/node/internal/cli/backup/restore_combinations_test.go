@@ -36,6 +36,8 @@ var (
 	revokedAfter  = strings.Repeat("6b", 16)
 )
 
+const with, without = "--with-access", "--with-access=false"
+
 // credential is one way into a cluster. A plan names it with the text name.
 type credential struct {
 	name    string
@@ -119,7 +121,7 @@ func newAccessHistory(t *testing.T) *accessHistory {
 		floe("backup " + firstBackup)
 	})
 	data := filepath.Join(t.TempDir(), "data")
-	wantOutput(t, 0, nil, "restore", firstBackup, "--data", data, "--with-access")
+	wantOutput(t, 0, nil, "restore", firstBackup, "--data", data)
 	h.run(t, data, func(func(string) string) {})
 	h.dirs[olderDir] = copyOfDir(t, data)
 
@@ -166,14 +168,14 @@ func newAccessHistory(t *testing.T) *accessHistory {
 
 // restoredNode is the outcome of floe restore on one directory. state is nil if the command refused.
 type restoredNode struct {
-	kind       string
-	withAccess bool
-	output     string
-	state      *fsm.View
+	kind   string
+	flag   string // --with-access with its value, or ""
+	output string
+	state  *fsm.View
 }
 
 func (n restoredNode) String() string {
-	return fmt.Sprintf("%s (--with-access=%t)", n.kind, n.withAccess)
+	return fmt.Sprintf("%s (%s)", n.kind, n.flag)
 }
 
 func (n restoredNode) isOneOf(kinds ...string) bool { return slices.Contains(kinds, n.kind) }
@@ -182,13 +184,13 @@ func (n restoredNode) hadBackupsCluster() bool {
 	return n.isOneOf(olderDir, laggingDir, equalDir, newerDir)
 }
 
-func (h *accessHistory) restore(t *testing.T, kind string, withAccess bool) restoredNode {
+func (h *accessHistory) restore(t *testing.T, kind, flag string) restoredNode {
 	data := copyOfDir(t, h.dirs[kind])
-	args := []string{"restore", h.file, "--data", data, "--yes", fmt.Sprint("--with-access=", withAccess)}
+	args := append([]string{"restore", h.file, "--data", data, "--yes"}, strings.Fields(flag)...)
 	code, out, errs := clitest.RunPatiently(t, nil, args...)
-	n := restoredNode{kind: kind, withAccess: withAccess, output: out + errs}
+	n := restoredNode{kind: kind, flag: flag, output: out + errs}
 	if code != 0 {
-		runKeeping(t, data, 1, "add --with-access", args...)
+		runKeeping(t, data, 1, "give --with-access to add the backup's to them, or --with-access=false", args...)
 		if cluster.HoldsRestored(data) {
 			t.Errorf("%s: the refused restore was installed", n)
 		}
@@ -223,15 +225,11 @@ func formCluster(t *testing.T, nodes []restoredNode) *fsm.View {
 
 // checkOutput tests what the command said about one directory.
 func (h *accessHistory) checkOutput(t *testing.T, n restoredNode) {
-	if refused, want := n.state == nil, n.kind == olderDir && !n.withAccess; refused != want {
+	if refused, want := n.state == nil, n.isOneOf(formerDir, foreignDir) && n.flag == ""; refused != want {
 		t.Errorf("%s: refused = %t, want %t: %s", n, refused, want, n.output)
 	}
 	if n.state == nil {
 		return
-	}
-	wantAdvice := n.isOneOf(lostDir, emptyDir) && !n.withAccess
-	if strings.Contains(n.output, adviceToRepeat) != wantAdvice {
-		t.Errorf("%s: want the advice to repeat = %t: %s", n, wantAdvice, n.output)
 	}
 	var named string
 	for line := range strings.Lines(n.output) {
@@ -239,7 +237,8 @@ func (h *accessHistory) checkOutput(t *testing.T, n restoredNode) {
 			named += line
 		}
 	}
-	if n.isOneOf(olderDir, laggingDir, equalDir) && named != "" {
+	keptOlder := n.kind == olderDir && n.flag == without
+	if n.isOneOf(olderDir, laggingDir, equalDir) && !keptOlder && named != "" {
 		t.Errorf("%s: the plan doubts a directory that ends with the backup's access: %s", n, named)
 	}
 	if n.isOneOf(formerDir, foreignDir) && !strings.Contains(n.output, "cannot tell") {
@@ -265,12 +264,13 @@ func (h *accessHistory) violation(t *testing.T, nodes []restoredNode) string {
 	onlyBackup := true
 	for _, n := range nodes {
 		related = related || n.hadBackupsCluster()
-		newerWithFlag = newerWithFlag || n.kind == newerDir && n.withAccess
-		newerWithoutFlag = newerWithoutFlag || n.kind == newerDir && !n.withAccess
-		onlyBackup = onlyBackup && n.withAccess && n.isOneOf(lostDir, emptyDir)
+		newerWithFlag = newerWithFlag || n.kind == newerDir && n.flag == with
+		newerWithoutFlag = newerWithoutFlag || n.kind == newerDir && n.flag != with
+		onlyBackup = onlyBackup && n.flag != without && n.isOneOf(lostDir, emptyDir)
 	}
 	rescued := slices.ContainsFunc(nodes, func(n restoredNode) bool { return n.kind == rescuedDir }) // its later clock wins
-	if rescued || !related && !onlyBackup {
+	keptOlder := slices.ContainsFunc(nodes, func(n restoredNode) bool { return n.kind == olderDir && n.flag == without })
+	if rescued || keptOlder || !related && !onlyBackup {
 		return "" // checkOutput covers what the operator was told
 	}
 	v := formCluster(t, nodes)
@@ -290,13 +290,13 @@ func (h *accessHistory) violation(t *testing.T, nodes []restoredNode) string {
 	return ""
 }
 
-// Each of three nodes has any kind of directory, with or without --with-access, and any of them bootstraps the cluster.
+// Each of three nodes has any kind of directory, and any value of --with-access or none. Any of them bootstraps the cluster.
 func TestRestoreNeverBringsBackAccessThatWasWithdrawnBeforeTheBackup(t *testing.T) {
 	h := newAccessHistory(t)
 	var restored []restoredNode
 	for _, kind := range []string{lostDir, emptyDir, olderDir, laggingDir, equalDir, newerDir, rescuedDir, formerDir, foreignDir} {
-		for _, withAccess := range []bool{false, true} {
-			n := h.restore(t, kind, withAccess)
+		for _, flag := range []string{"", with, without} {
+			n := h.restore(t, kind, flag)
 			h.checkOutput(t, n)
 			if n.state != nil {
 				restored = append(restored, n)

@@ -31,14 +31,10 @@ import (
 
 // restoreIntoDir restores a backup into the data directory of a stopped node.
 func restoreIntoDir(ctx context.Context, s *command.Session, c *command.Call, file backupFile, dir string) (restoreResult, error) {
-	h, withAccess := file.header, c.Bool("with-access")
+	h := file.header
 	content, err := file.state()
 	if err != nil {
 		return restoreResult{}, fmt.Errorf("%w; nothing was changed", err)
-	}
-	if withAccess && lacksAccess(h) {
-		return restoreResult{}, errors.New("the backup lacks its cluster's tokens and grants, " +
-			"because it was not taken with the role cluster; nothing was changed")
 	}
 	r := &cluster.Restore{}
 	_, err = os.Stat(dir)
@@ -50,27 +46,17 @@ func restoreIntoDir(ctx context.Context, s *command.Session, c *command.Call, fi
 		defer r.Close()
 	}
 	old := cmp.Or(r.Replaced, &fsm.View{Graph: topics.New(content.Graph.Instance())})
-	if !withAccess && !lacksAccess(h) && old.Predates(content) && !sameAccess(old, content) {
-		return restoreResult{}, fmt.Errorf("%s is older than the backup and has other tokens, grants or revocations, so access that "+
-			"was withdrawn before the backup could work again; add --with-access to take the backup's instead; nothing was changed", dir)
+	if old.LineageTo(content) == fsm.Continues { // an older directory may hold a key that has been removed since
+		r.KeepGossipKeys()
 	}
-	original, err := findOriginalOf(ctx, c, file, content)
+	state, planned, err := planIntoDir(ctx, c, file, old, content)
 	if err != nil {
 		return restoreResult{}, err
 	}
-	state, err := content.Restored(r.Replaced, fsm.CommitRestore{Access: withAccess, Copy: original != "" || c.Bool("standby")})
-	if err != nil {
+	if err := checkTakeover(s, c, planned); err != nil {
 		return restoreResult{}, err
 	}
-	state.Restoration.Key = fmt.Sprintf("%x", sha256.Sum256(file.data))
-	state.Restoration.AwaitsPeers = len(h.Addresses()) > 1
-	takeover := &api.Takeover{Apps: state.AppNames(), Standby: state.Distribution.Standby, Original: original}
-	planned, err := http.PlanRestore(old, content, withAccess)
-	if err != nil {
-		return restoreResult{}, err
-	}
-	planned.Takeover = takeover
-	planned.Warnings = append(planned.Warnings, keptAccessWarnings(h, old, content, state)...)
+
 	var saved string
 	commit := func(shown bool) (err error) {
 		if !shown {
@@ -91,11 +77,36 @@ func restoreIntoDir(ctx context.Context, s *command.Session, c *command.Call, fi
 		return restoreResult{}, err
 	}
 	links, subscribers, groups := totals(state)
-	return restoreResult{Saved: saved, restricted: restrictsAccess(state), Restored: api.Restored{
+	return restoreResult{Saved: saved, Restored: api.Restored{
 		From: h.ClusterID, FromIndex: h.Index, Index: state.Index, Digest: state.Digest().String(),
 		Topics: h.Topics, Links: links, Subscribers: subscribers, Groups: groups, Routes: h.Routes, MEIDs: h.MEIDs,
-		Access: accessInDir(c, old, content, state), Takeover: takeover,
+		Access: planned.Access, Takeover: planned.Takeover,
 	}}, nil
+}
+
+// planIntoDir returns the state that a restore of content makes of old, and its consequences.
+func planIntoDir(ctx context.Context, c *command.Call, file backupFile, old, content *fsm.View) (*fsm.View, api.Plan, error) {
+	question := fsm.AccessQuestion{Target: old, Backup: content, Incomplete: file.header.LacksAccess(), Override: accessOverride(c)}
+	takes, err := question.Decide()
+	if err != nil {
+		return nil, api.Plan{}, needsFlag(c, fmt.Errorf("%w; nothing was changed", err))
+	}
+	original, err := findOriginalOf(ctx, c, file, content)
+	if err != nil {
+		return nil, api.Plan{}, err
+	}
+
+	state, err := content.Restored(old, fsm.CommitRestore{Access: takes, Copy: original != "" || c.Bool("standby")})
+	if err != nil {
+		return nil, api.Plan{}, err
+	}
+	state.Restoration.Key = fmt.Sprintf("%x", sha256.Sum256(file.data))
+	state.Restoration.AwaitsPeers = len(file.header.Addresses()) > 1
+
+	restore := http.Restore{Target: old, Backup: content, TakesAccess: takes, TLS: c.Text("tls-ca") != "", Original: original}
+	planned := http.PlanRestore(restore, state)
+	planned.Warnings = append(planned.Warnings, keptAccessWarnings(file.header, old, content, state)...)
+	return state, planned, nil
 }
 
 func openForRestore(dir string) (*cluster.Restore, error) {
@@ -184,18 +195,4 @@ func printDurableEvents(s *command.Session, spool, remedy string) {
 	case count > 0:
 		console.Fprintf(s.Out, "the spool holds %s, of which some may have been delivered; %s\n", api.Plural(count, "durable event"), remedy)
 	}
-}
-
-// accessInDir describes the tokens and grants of state, which a restore of content has made of old.
-func accessInDir(c *command.Call, old, content, state *fsm.View) *api.RestoredAccess {
-	access := &api.RestoredAccess{Skipped: []string{}, Open: !state.HasRights() && c.Text("tls-ca") == ""}
-	if old.Predates(content) { // --with-access has kept nothing of old
-		old = &fsm.View{}
-	}
-	if merged, skipped, err := old.AddAccess(content); err == nil && c.Bool("with-access") {
-		access.Tokens = len(merged.Tokens) - len(old.Tokens)
-		access.Grants = merged.Grants.Len() - old.Grants.Len()
-		access.Skipped = append(access.Skipped, skipped...)
-	}
-	return access
 }

@@ -13,14 +13,14 @@ import (
 	"floe/transport/http/backup"
 )
 
-func TestRestoreIntoADirectoryTakesAccessOnlyOnRequestAndFromABackupThatHasIt(t *testing.T) {
+func TestRestoreIntoADirectoryTakesAccessOnlyFromABackupThatHasIt(t *testing.T) {
 	_, address := clitest.StartNode(t)
 	file := filepath.Join(t.TempDir(), "backup")
 	clitest.MustRun(t, address, "access", "grant", "cert:app", "--publish", "a", "--yes")
 	clitest.MustRun(t, address, "backup", file)
 	content, err := os.ReadFile(file)
 	must(t, err)
-	for flag, grants := range map[string]int{"--with-access": 1, "--with-access=false": 0} {
+	for flag, grants := range map[string]int{"--yes": 1, "--with-access": 1, "--with-access=false": 0} {
 		data := filepath.Join(t.TempDir(), "new")
 		_, out, errs := clitest.RunPatiently(t, nil, "restore", file, "--data", data, "--json", flag)
 		var result restoreResult
@@ -48,8 +48,9 @@ func TestRestoreIntoADirectoryTakesAccessOnlyOnRequestAndFromABackupThatHasIt(t 
 	for _, had := range []backup.Header{{Deny: true}, {Tokens: 1}, {Grants: 1}, {Revoked: 1}} {
 		omitAccess(had)
 		runKeeping(t, data, 1, "lacks its cluster's tokens and grants", append(args, "--with-access")...)
+		runKeeping(t, data, 1, "lacks its cluster's tokens and grants", args...)
 	}
-	wantOutput(t, 0, nil, args...)
+	wantOutput(t, 0, nil, append(args, "--with-access=false")...)
 	omitAccess(backup.Header{})
 	wantOutput(t, 0, nil, append(args, "--with-access")...)
 }

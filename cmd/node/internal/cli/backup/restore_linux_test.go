@@ -23,7 +23,7 @@ func TestTerminalIsAskedBeforeARestoreTakesOver(t *testing.T) {
 	}
 	for _, flags := range []string{"", "--with-access", "--replace", "--data " + dir + "/new"} {
 		s := restore("hidden " + flags)
-		s.Expect(`(?s)takes over these RMR applications.*127.0.0.1:1.*continue`)
+		s.Expect(`(?s)takes over these clients.*RMR application 127.0.0.1:1.*continue`)
 		s.Send("n\r")
 		s.Expect("nothing was changed; with --standby")
 	}
@@ -38,7 +38,16 @@ func TestTerminalIsAskedBeforeARestoreTakesOver(t *testing.T) {
 	restore("found --addr " + beside).Expect("(?s)is running.*is in standby")
 	clitest.MustRun(t, beside, "policy", "set", "orders", "--durable")
 	restore("found --replace --addr " + beside).Expect("(?s)changes policies: .?orders.*puts the restored cluster in standby.*continue")
-	restore("hidden --yes --data " + dir + "/new").Expect("applications get the routes")
+	restore("hidden --yes --data " + dir + "/new").Expect("add --take-over")
+	restore("hidden --take-over --data " + dir + "/new").Expect("applications get the routes")
+
+	_, successor := clitest.StartNode(t)
+	for _, target := range []string{"--addr " + successor, "--data " + dir + "/asked"} {
+		s := restore("hidden " + target)
+		s.Expect(`continue\?`)
+		s.Send("y\r")
+		s.Expect("applications get the routes")
+	}
 }
 
 func TestRestoreCountsTheDurableEventsOfASeparateSpool(t *testing.T) {
@@ -69,23 +78,29 @@ func TestRestoreCountsOnlyTheEventsThatGo(t *testing.T) {
 	clitest.MustRun(t, address, "destroy", "orders") // a stopping node would wait for the backlog
 }
 
-func TestNewAndRestoredTokensAreReported(t *testing.T) {
+func TestTokensWidenAccessUnlessTheyCloseAnOpenCluster(t *testing.T) {
 	const gain = "token:root becomes valid, with the role cluster on all topics"
 	_, source := clitest.StartNode(t)
 	_, target := clitest.StartNode(t)
+	_, closed := clitest.StartNode(t)
 	dir := t.TempDir()
-	token, file := filepath.Join(dir, "token"), filepath.Join(dir, "backup")
+	token, own, file := filepath.Join(dir, "token"), filepath.Join(dir, "own"), filepath.Join(dir, "backup")
 	_, added := clitest.MustRun(t, source, "token", "add", "root", "--role", "cluster", "--out", token)
 	clitest.MustRun(t, source, "backup", file, "--token-file", token)
+	clitest.MustRun(t, closed, "token", "add", "own", "--role", "cluster", "--out", own)
 	env := []string{"FLOE_ADDR=" + target, "FLOE_TIMEOUT=1m"}
-	s := clitest.StartOnPTY(t, env, "floe-bin", "restore", "--with-access", file)
+	s := clitest.StartOnPTY(t, env, "floe-bin", "restore", "--with-access", file, "--addr", closed, "--token-file", own)
 	s.Expect(`(?s)` + gain + `.*continue\?`)
 	s.Send("n\r")
 	s.Expect("not confirmed")
-	_, restored := clitest.MustRun(t, target, "restore", "--with-access", file)
-	_, _, offline := clitest.RunContext(t.Context(), nil, "restore", "--with-access", file, "--data", filepath.Join(dir, "data"))
+	if _, errs := clitest.MustRun(t, closed, "restore", "--with-access", file, "--token-file", own); !strings.Contains(errs, gain) {
+		t.Errorf("a script is not told of the gain: %s", errs)
+	}
+
+	_, restored := clitest.MustRun(t, target, "restore", file)
+	_, _, offline := clitest.RunContext(t.Context(), nil, "restore", file, "--data", filepath.Join(dir, "data"))
 	for i, errs := range []string{added, restored, offline} {
-		if !strings.Contains(errs, gain) {
+		if strings.Contains(errs, gain) {
 			t.Errorf("command %d: %s", i, errs)
 		}
 	}

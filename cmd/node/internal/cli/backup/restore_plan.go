@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,7 +16,12 @@ import (
 )
 
 func restoreOptions(c *command.Call) client.RestoreOptions {
-	return client.RestoreOptions{Access: c.Bool("with-access"), Replace: c.Bool("replace"), Standby: c.Bool("standby")}
+	options := client.RestoreOptions{Replace: c.Bool("replace"), Standby: c.Bool("standby")}
+	if with := accessOverride(c); with != nil {
+		options.Access = *with
+		options.NoAccess = !*with
+	}
+	return options
 }
 
 // planRestore returns the plan of a restore into a running cluster. With search, it has the verdict on the original.
@@ -26,7 +32,12 @@ func planRestore(ctx context.Context, s *command.Session, c *command.Call, file 
 		_, err := to.RestoreWith(ctx, file.open, int64(len(file.data)), options)
 		return err
 	}
-	return s.Client.Plan(restore)
+	plan, err := s.Client.Plan(restore)
+	if undecided := plan.Access == nil && accessOverride(c) == nil; err == nil && undecided && isRestricted(file.header) {
+		return plan, errors.New("the node runs an older release, which would leave out the backup's tokens and grants; " +
+			"give --with-access or --with-access=false; nothing was changed")
+	}
+	return plan, err
 }
 
 // restoreAsPlanned restores into a running cluster. If the plan has found the original, a second search cannot overrule it.
@@ -34,6 +45,7 @@ func restoreAsPlanned(ctx context.Context, s *command.Session, c *command.Call, 
 	original := cmp.Or(plan.Takeover, &api.Takeover{}).Original
 	options := restoreOptions(c)
 	options.Standby = options.Standby || original != ""
+	options.Takeover = c.Bool("take-over") || takesOver(plan.Takeover) // then the user has agreed on a terminal
 	restored, err := s.Client.RestoreWith(ctx, file.open, int64(len(file.data)), options)
 	if restored.Takeover != nil && original != "" {
 		restored.Takeover.Original = original
@@ -45,11 +57,8 @@ func restoreAsPlanned(ctx context.Context, s *command.Session, c *command.Call, 
 func restoreIntoNew(ctx context.Context, s *command.Session, c *command.Call, file backupFile) (restored api.Restored, err error) {
 	var planned api.Plan
 	plan := func() (_ command.Preview, err error) {
-		isShown := s.Asks(c) || c.DryRun()
+		isShown := s.Asks(c) || c.DryRun() // a script needs no search but that of the restore itself
 		planned, err = planRestore(ctx, s, c, file, isShown)
-		if !isShown { // a script gets the verdict of the restore itself
-			err = nil
-		}
 		return restorePreview(c, planned, command.AskIf(planned.NeedsConsent()), func(s *command.Session) {
 			h := file.header
 			console.Fprintf(s.Out, "backup: %s\n", contentText(h.Topics, h.Links, h.Subscribers, h.Groups, h.Routes, h.MEIDs))
@@ -64,7 +73,7 @@ func restoreIntoNew(ctx context.Context, s *command.Session, c *command.Call, fi
 		}
 		return err
 	}
-	err = s.RunFlow(c, command.Flow{Plan: plan, AlwaysPlans: c.Bool("with-access"), Commit: commit})
+	err = s.RunFlow(c, command.Flow{Plan: plan, AlwaysPlans: isRestricted(file.header), Commit: commit})
 	return restored, err
 }
 

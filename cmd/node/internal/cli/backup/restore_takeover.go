@@ -1,28 +1,33 @@
 package backup
 
 import (
-	"fmt"
-
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 )
 
-// takesOver reports whether a restore sends its routes to RMR applications that another cluster may be serving.
-func takesOver(t *api.Takeover) bool { return t != nil && !t.Standby && len(t.Apps) > 0 }
+// takesOver reports whether a restore takes clients from another cluster, which may still run.
+func takesOver(t *api.Takeover) bool { return t != nil && len(t.Taken) > 0 }
 
-// printPlannedTakeover says on stderr whether the restored cluster will be in standby, or which applications it takes over.
+// checkTakeover refuses a planned take-over unless --take-over permits it, or the user will be asked. --yes does not count.
+func checkTakeover(s *command.Session, c *command.Call, plan api.Plan) error {
+	if !takesOver(plan.Takeover) || c.Bool("take-over") || c.DryRun() || s.Asks(c) {
+		return nil
+	}
+	return needsFlag(c, plan.Takeover.Refusal())
+}
+
+// printPlannedTakeover says whether the restored cluster will be in standby, or which clients it takes over.
 func printPlannedTakeover(s *command.Session, t *api.Takeover) {
 	switch {
 	case takesOver(t):
-		console.Fprintf(s.Out, "takes over these RMR applications, even from a running cluster that it cannot reach: %s\n", shortList(t.Apps))
+		console.Fprintf(s.Out, "takes over these clients, even from a running cluster that it cannot reach: %s\n", shortList(t.Taken))
 	case t != nil && t.Original != "":
 		console.Fprintf(s.Out, "puts the restored cluster in standby, which holds back its route tables and events: %s\n", t.Original)
 	}
 }
 
-// restorePreview adds the take-over to what show prints. A take-over needs the consent of a terminal.
-// Only a dry run prints it on stdout.
+// restorePreview adds the take-over to what show prints, and asks a terminal about it. Only a dry run prints on stdout.
 func restorePreview(c *command.Call, plan api.Plan, needs command.Consent, show func(*command.Session)) command.Preview {
 	p := command.Preview{Value: plan, Consent: needs, Show: func(s *command.Session) {
 		if !c.DryRun() {
@@ -31,24 +36,11 @@ func restorePreview(c *command.Call, plan api.Plan, needs command.Consent, show 
 		show(s)
 		printPlannedTakeover(s, plan.Takeover)
 	}}
-	if takesOver(plan.Takeover) {
+	if takesOver(plan.Takeover) && !c.Bool("take-over") {
 		p.Consent = max(needs, command.AskTerminal)
-		p.Alternative = "with --standby, a restore leaves the applications alone"
+		p.Alternative = "with --standby, a restore leaves those clients alone"
 	}
 	return p
-}
-
-// takeoverWarning returns what to do if the copy takes over RMR applications from an original that it has missed, or "".
-func takeoverWarning(r api.Restored, offline bool) string {
-	if !takesOver(r.Takeover) || r.Takeover.Original != "" || r.From == r.ClusterID {
-		return ""
-	}
-	remedy := "stop this cluster, and run floe routes standby on and then off in that one, so that it sends its routes again"
-	if offline {
-		remedy = "repeat the restore with --standby before you start this node"
-	}
-	return fmt.Sprintf("no leader of cluster %s was found, so this copy takes over its RMR applications; "+
-		"if that cluster only lacks its quorum, or runs where this machine cannot reach it, %s", r.From, remedy)
 }
 
 func printTakeover(s *command.Session, t api.Takeover) {

@@ -91,33 +91,56 @@ func editBackupHeader(t *testing.T, file string, edit func(*backup.Header)) {
 	}
 }
 
-func TestRestoreWarnsOnlyIfItTakesOverFromAnOriginalThatItDidNotFind(t *testing.T) {
-	_, address := clitest.StartNode(t)
-	_, beside := clitest.StartNode(t)
-	_, successor := clitest.StartNode(t)
-	dir := t.TempDir()
-	clitest.MustRun(t, address, "backup", dir+"/no-apps")
-	clitest.MustRun(t, address, "routes", "listeners", "add", "127.0.0.1:1")
-	clitest.WaitFor(t, func() bool {
-		apps, _ := clitest.MustRun(t, address, "routes", "apps")
-		return strings.Contains(apps, "127.0.0.1:1")
-	})
-	clitest.MustRun(t, address, "backup", dir+"/b")
-	restore := func(remedy string, args ...string) {
-		t.Helper()
-		code, _, errs := clitest.RunPatiently(t, nil, append([]string{"restore"}, args...)...)
-		if code != 0 || strings.Contains(errs, "this copy takes over") != (remedy != "") || !strings.Contains(errs, remedy) {
-			t.Errorf("restore %v: exit code %d, stderr %q; want the remedy %q", args, code, errs, remedy)
-		}
+func TestRestoreTakesOverClientsOnlyIfToldTo(t *testing.T) {
+	for client, add := range map[string]func(t *testing.T, address string){
+		"RMR application 127.0.0.1:1": func(t *testing.T, address string) {
+			clitest.MustRun(t, address, "routes", "listeners", "add", "127.0.0.1:1")
+			clitest.WaitFor(t, func() bool {
+				apps, _ := clitest.MustRun(t, address, "routes", "apps")
+				return strings.Contains(apps, "127.0.0.1:1")
+			})
+		},
+		"subscriber billing of orders": clitest.QueueDurableEvent,
+		"link orders to rmr:": func(t *testing.T, address string) {
+			clitest.MustRun(t, address, "create", "orders")
+			clitest.MustRun(t, address, "link", "orders", "--to-messages", "1000")
+		},
+	} {
+		t.Run(client, func(t *testing.T) {
+			start := func() string {
+				_, address := clitest.StartNode(t, "--stop-timeout", "100ms")
+				return address
+			}
+			original, beside, successor := start(), start(), start()
+			dir := t.TempDir()
+			file, none, data, saved := dir+"/b", dir+"/none", dir+"/data", dir+"/saved"
+			clitest.MustRun(t, original, "backup", none)
+			add(t, original)
+			clitest.MustRun(t, original, "backup", file)
+			refused := map[string]bool{client: true, "add --take-over": true, "add --standby": true}
+			serves, inStandby := map[string]bool{"in standby": false}, map[string]bool{"in standby": true}
+
+			wantOutput(t, 0, inStandby, "restore", file, "--addr", beside, "--take-over")
+			setBackupPeers(t, file, "127.0.0.1:1") // as behind a firewall
+			setBackupPeers(t, none, "127.0.0.1:1")
+			wantOutput(t, 0, serves, "restore", file, "--addr", original, "--replace", "--yes", "--save", dir+"/own")
+			wantOutput(t, 0, serves, "restore", none, "--data", t.TempDir())
+
+			wantOutput(t, 1, refused, "restore", file, "--data", data, "--yes")
+			wantOutput(t, 0, map[string]bool{client: true}, "restore", file, "--data", data, "--diff")
+			wantOutput(t, 0, inStandby, "restore", file, "--data", data, "--standby")
+			runKeeping(t, data, 1, "put the flag in restoreArgs", "restore", file, "--data", data, "--yes", "--flags-in", "restoreArgs")
+			wantOutput(t, 0, serves, "restore", file, "--data", data, "--yes", "--take-over")
+			wantOutput(t, 0, serves, "restore", file, "--data", data, "--yes") // it has them now
+			wantOutput(t, 2, nil, "restore", file, "--data", data, "--standby", "--take-over")
+
+			replace := []string{"restore", file, "--addr", successor, "--replace", "--yes", "--save", saved}
+			wantOutput(t, 1, refused, "restore", file, "--addr", successor, "--yes")
+			wantOutput(t, 1, refused, "restore", file, "--addr", successor, "--config", clitest.WriteTemp(t, "floe.toml", "take-over = true"))
+			wantOutput(t, 1, refused, replace...)
+			wantOutput(t, 0, serves, append(replace, "--take-over")...) // so the refusal has not written the file
+		})
 	}
-	restore("", dir+"/b", "--addr", beside)
-	restore("", dir+"/b", "--addr", address, "--replace", "--yes", "--save", dir+"/saved")
-	setBackupPeers(t, dir+"/b", "127.0.0.1:1")
-	setBackupPeers(t, dir+"/no-apps", "127.0.0.1:1")
-	restore("", dir+"/no-apps", "--data", t.TempDir())
-	restore("", dir+"/b", "--data", t.TempDir(), "--standby")
-	restore("repeat the restore with --standby", dir+"/b", "--data", t.TempDir())
-	restore("floe routes standby on and then off", dir+"/b", "--addr", successor)
 }
 
 func TestRestoreDoesNotCallAClusterWithTLSOpen(t *testing.T) {

@@ -15,7 +15,9 @@ metadata:
   {{- include "floe.jobPodMetadata" $ | nindent 2 }}
 spec:
   {{- /* kubectl attach supplies the backup, which may be too large for a Secret. */}}
-  {{- $args := list "restore" "-" "--data=/data/floe" "--with-access" "--yes" }}
+  {{- /* An image that would leave out the backup's tokens and grants fails, because it also lacks --flags-in. */}}
+  {{- $args := list "restore" "-" "--data=/data/floe" "--yes" "--flags-in=the chart's value restoreArgs, as in --set 'restoreArgs={FLAG,FLAG}'" }}
+  {{- $args = concat $args ($.Values.restoreArgs | default list) }}
   {{- if $.Values.restoreStandby }}
   {{- $args = append $args "--standby" }}
   {{- end }}
