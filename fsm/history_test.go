@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -347,19 +348,24 @@ func TestRevertToAnyIndex(t *testing.T) {
 }
 
 func TestHistoryHasRelayAndListenersOfABatchFromVersion12(t *testing.T) {
-	batch := fsm.Batch{Ops: []fsm.Op{fsm.SetRelay{On: true}, fsm.ChangeListeners{Add: []string{"h:1"}}}}
-	for version, want := range map[uint32]string{fsm.Version11: "", fsm.Version12: "relay on, RMR listeners: add h:1"} {
+	batch := func(ops ...fsm.Op) fsm.Op { return fsm.Batch{Ops: ops} }
+	policy := fsm.SetPolicy{Policy: fsm.Policy{Pattern: "p", Durable: true, Keep: time.Hour}}
+	listener := fsm.ChangeListeners{Add: []string{"h:1"}}
+	for version, want := range map[uint32][]string{
+		fsm.Version11: {""},
+		fsm.Version12: {"relay on", "RMR listeners: add h:1", "set policy " + policy.Policy.String() + ", relay off"},
+	} {
 		n := nodeAt(version)
+		n.must(t, policy)
 		index := n.View().Index
-		n.must(t, batch, batch) // the second has no effect
+		n.must(t, batch(fsm.CreateTopic{Name: "A"}, fsm.SetRelay{On: true}), batch(listener))
+		n.must(t, batch(listener), batch(policy, fsm.SetRelay{})) // of these ops, only the last has an effect
 
-		var got string
+		var got []string
 		changes, _ := n.View().History.After(index)
 		for _, c := range changes {
-			got += c.Name
+			got = append(got, c.Name)
 		}
-		if got != want || want == "" && len(changes) > 0 {
-			t.Errorf("version %d: %d changes, %q", version, len(changes), got)
-		}
+		wantEqual(t, fmt.Sprint("version ", version), got, want)
 	}
 }
