@@ -108,6 +108,7 @@ func TestBacklogIsSetAsideUnlessItsReceiverIsRemovedByName(t *testing.T) {
 		},
 		"absent for too long": func(d *durableRun) {
 			d.g.setPolicy(fsm.Policy{Durable: true, Keep: time.Hour})
+			d.sweep()
 			for range 61 {
 				d.subscriber().Fail(crashed)
 				time.Sleep(time.Minute)
