@@ -78,7 +78,15 @@ func (a ailment) String() string {
 		next = fmt.Sprintf("the event is set aside after %s", fsm.Policy{Retry: retry})
 	}
 	next += retryAdvice(a.hub.cluster.View(), a.name)
-	return fmt.Sprintf("%s keeps failing on an event, and later ones wait: %q; %s", who, fmt.Sprint(a.cause), next)
+	return fmt.Sprintf("%s keeps failing on an event, and later ones wait: %s", who, a.explainFailure(next))
+}
+
+// explainFailure returns the cause, and the way on. That is next, unless an attempt to set the event aside has failed.
+func (a ailment) explainFailure(next string) string {
+	if kept, ok := errors.AsType[notSetAside](a.cause); ok {
+		next = kept.remedy()
+	}
+	return fmt.Sprintf("%q; %s", fmt.Sprint(a.cause), next)
 }
 
 // uuidGroup stands for the absent subscribers of a topic whose identity is a UUID, and which agree in ailment.gone.

@@ -83,7 +83,7 @@ func (a ailment) describeGroup() string {
 	if a.Retry() == 0 {
 		next = "a policy with --retry sets such an event aside" + retryAdvice(a.hub.cluster.View(), a.name)
 	}
-	return fmt.Sprintf("%s keeps failing on %s: %q; %s", who, what, fmt.Sprint(a.cause), next)
+	return fmt.Sprintf("%s keeps failing on %s: %s", who, what, a.explainFailure(next))
 }
 
 // MayReachWorkers reports whether the topic's events can reach a durable queue group. Those of another floe cluster are
@@ -133,7 +133,7 @@ func (r *Receiver) TrySetAside(refused []Refusal) error {
 	}
 	path, err := r.writeRefused(refused, arrivals)
 	if err != nil {
-		return fmt.Errorf("the event cannot be set aside (%w)", err)
+		return notSetAside{err}
 	}
 	r.log.Error("a batch of events that a queue group has failed on is set aside",
 		"topic", r.name, "group", r.group, "events", len(refused), "error", listCauses(refused), "file", path)

@@ -175,6 +175,6 @@ func (r *Receiver) finishRefused(batch []refusedEvent, path string) {
 		r.settle()
 		return
 	}
-	cause := fmt.Errorf("the event cannot be set aside (%v): %w", kept[0].err, kept[0].Cause)
+	cause := fmt.Errorf("%w: %w", notSetAside{kept[0].err}, kept[0].Cause)
 	r.act(r.failures.kept(cause, kept[0].Event.core().Checksum(), len(kept), r.situation()))
 }

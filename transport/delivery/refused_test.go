@@ -97,6 +97,7 @@ func TestRefusedEventIsRepeatedIfItsFileCannotBeWritten(t *testing.T) {
 		run.store(0, 3)
 		run.serve(180, always)
 		run.wantStatus("cannot be set aside", "")
+		run.wantStatus("; repair the receiver or the spool", "")
 
 		os.Remove(path)
 		run.serve(10, always)
@@ -176,6 +177,7 @@ func TestReplayedEventsBeyondHalfOfTheSpoolStayInTheBacklog(t *testing.T) {
 		run.replay(run.onlyOrphan(2500))
 
 		run.serve(60, always)
+		run.wantStatus("make room with floe failed discard", "")
 		setAside := run.failedNumbers()
 		all := append(run.serve(20, func(int) bool { return false }), setAside...)
 		slices.Sort(all)

@@ -118,6 +118,7 @@ func TestEventStaysIfItCannotBeSetAside(t *testing.T) {
 		if run.wantStatus("cannot be set aside", ""); run.Total().Queued != 3 {
 			t.Errorf("counts = %+v", run.Total())
 		}
+		run.wantStatus("; repair the receiver or the spool", "")
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"floe/transport/delivery/internal/backlog"
 	"floe/transport/internal/failed"
 )
 
@@ -25,6 +26,23 @@ func setAsideAll(ctx context.Context, exhausted map[*Receiver]Failure) {
 }
 
 var errNoRecord = errors.New("this node keeps no failed events")
+
+// notSetAside is the error for an event that stays in its backlog because it could not be written to its file.
+type notSetAside struct{ reason error }
+
+func (e notSetAside) Error() string {
+	return fmt.Sprintf("the event cannot be set aside (%v)", e.reason)
+}
+
+func (e notSetAside) Unwrap() error { return e.reason }
+
+// remedy returns the advice for the status. No policy helps here.
+func (e notSetAside) remedy() string {
+	if errors.Is(e.reason, backlog.ErrNoBeside) {
+		return "repair the receiver, or make room with floe failed discard or a larger --spool-bytes"
+	}
+	return "repair the receiver or the spool"
+}
 
 // setAside writes the rejected event to a file, and only then removes it from the backlog.
 func (r *Receiver) setAside(f Failure) {
@@ -46,7 +64,7 @@ func (r *Receiver) setAside(f Failure) {
 		return
 	}
 	if err != nil {
-		r.act(r.failures.notStored(fmt.Errorf("the event cannot be set aside (%v): %w", err, f.Err), r.situation()))
+		r.act(r.failures.notStored(fmt.Errorf("%w: %w", notSetAside{err}, f.Err), r.situation()))
 		return
 	}
 	message, reason := "an event that a subscriber kept failing on is set aside", Refused

@@ -619,6 +619,9 @@ func TestEventThatCannotBeSetAsideIsRepeatedAlone(t *testing.T) {
 		if !strings.Contains(got, "cannot be set aside") || !strings.Contains(got, "no such customer") || c.countLate(published, 0) > 0 {
 			t.Errorf("%d good events have waited; problems: %s", c.countLate(published, 0), got)
 		}
+		if !strings.Contains(got, "; repair the receiver") || strings.Contains(got, "--retry") {
+			t.Errorf("the advice does not help: %s", got)
+		}
 		c.with(func() { c.diskFull = false })
 		time.Sleep(lastBackoff)
 		c.wantCounts(40, 1)

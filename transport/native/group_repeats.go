@@ -365,7 +365,7 @@ func (r *repeats) nextToSetAside() (batch []*repeat) {
 func (r *repeats) notStored(p *repeat, err error, now int64) {
 	cause := p.cause
 	r.countFailure(p, ending{kind: endedByNak}, now)
-	p.cause = fmt.Errorf("%v: %w", err, cause)
+	p.cause = fmt.Errorf("%w: %w", err, cause)
 	r.schedule(p, now+int64(p.backoff.Next()))
 }
 
