@@ -120,7 +120,7 @@ func (k *Keeper) Warnings() []string {
 	subscriptions := k.subscriptionExpiries().due()
 	clients := slices.DeleteFunc(k.clientExpiries().due(), func(e expiry) bool { return slices.Contains(subscriptions, e) })
 	return slices.Concat(
-		subscriptions.warnings(certificate, "renew it, or its Ice subscriptions end and lose their backlogs", more),
+		subscriptions.warnings(certificate, "renew it, or its Ice subscriptions end and lose their ordinary backlogs", more),
 		clients.warnings(certificate, "its client must connect again with a renewed one", more),
 		k.intermediateExpiries().due().warnings("an intermediate CA of %s", "its client must connect again with a renewed chain",
 			"the intermediate CAs of more clients expire soon (%d)"),
