@@ -1,7 +1,9 @@
 package delivery
 
 import (
+	"context"
 	"errors"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -100,7 +102,7 @@ func TestTopicOutlastsItsPolicyUntilItsBacklogIsDelivered(t *testing.T) {
 		want := func(when string, ids ...topics.ID) {
 			t.Helper()
 			time.Sleep(2 * policyCheck)
-			if got := run.Outlasting(); !slices.Equal(got, ids) {
+			if got := slices.Collect(maps.Values(run.Outlasting())); !slices.Equal(got, ids) {
 				t.Errorf("%s: got %v, want %v", when, got, ids)
 			}
 		}
@@ -115,4 +117,30 @@ func TestTopicOutlastsItsPolicyUntilItsBacklogIsDelivered(t *testing.T) {
 		run.expect("a/s", 0, 1)
 		want("after the delivery")
 	})
+}
+
+func TestSubscriberGetsItsBacklogFromARunningNodeAlthoughAnotherGaveUp(t *testing.T) {
+	for _, responds := range []bool{true, false} {
+		virtual.Test(t, func(t *testing.T) {
+			holder, g, first := startAbsentIn(t, newGroup(), Config{}, 0)
+			g.dropPolicy()
+			g.subscribe("a", "later")
+			second := newOpener()
+			second.setFail("s", &Failure{Hard, errors.New("down")})
+			second.setFail("later", &Failure{Hard, errors.New("down")})
+			h := start(t, Config{Cluster: g, Opener: second, Outlasting: func(context.Context) map[uint64]topics.ID {
+				if !responds {
+					return nil
+				}
+				return holder.Outlasting()
+			}})
+			h.Topic("a").Publish(event("later", nil), nil)
+			time.Sleep(10 * time.Second)
+			first.setFail("s", nil)
+			time.Sleep(10 * time.Second)
+			if got := first.got("a/s"); (len(got) == 1) != responds || g.subscribed("a", "later") {
+				t.Errorf("responds = %t: received %q; the other subscriber stays: %t", responds, got, g.subscribed("a", "later"))
+			}
+		})
+	}
 }

@@ -52,6 +52,8 @@ type Config struct {
 	Opener  Opener
 	// Confirm gets a second opinion before an unreachable receiver is removed. If it is nil, this node decides alone.
 	Confirm Confirm
+	// Outlasting joins the results of [Hub.Outlasting] on the nodes that respond. It may be nil.
+	Outlasting func(ctx context.Context) map[uint64]topics.ID
 	// Node is the id of this node. It needs no second opinion while it is the only voter.
 	Node string
 	// Presence discards what this node observed before a cut or a pause. It may be nil.

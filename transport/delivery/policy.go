@@ -170,19 +170,20 @@ func (r *Receiver) endDurable() bool {
 	return true
 }
 
-// Outlasting returns the topics that still have a durable backlog on this node, although their policy has ended.
-func (h *Hub) Outlasting() (ids []topics.ID) {
+// Outlasting maps the serials of the receivers that still have a durable backlog on this node, although their policy has ended,
+// to their topics.
+func (h *Hub) Outlasting() map[uint64]topics.ID {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	all := map[uint64]topics.ID{}
 	for t := range h.open {
 		for _, r := range t.receivers {
 			if r.durableUntil != 0 {
-				ids = append(ids, t.id)
-				break
+				all[r.serial] = t.id
 			}
 		}
 	}
-	return ids
+	return all
 }
 
 // releaseUnstored lets the events in memory follow once the stored ones are delivered, if the spool is off. They would

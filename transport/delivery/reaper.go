@@ -8,6 +8,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/topics"
 )
 
 // reaper removes dead receivers from the replicated state. Before it removes an unreachable receiver, it has the other
@@ -106,9 +107,14 @@ func (p *reaper) take(set *map[*Receiver]Failure, added wake.Signal) map[*Receiv
 // propose proposes the removal of the receivers whose verdicts still stand.
 func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	since := p.hub.config.Presence.Since()
+	var outlasting map[uint64]topics.ID
+	if ask := p.hub.config.Outlasting; ask != nil && len(confirmed) > 0 {
+		outlasting = ask(ctx)
+	}
+
 	var op fsm.Reap
 	for r, f := range confirmed {
-		if v, stands := r.verdict(f, since); stands {
+		if v, stands := r.verdict(f, since, outlasting[r.serial] != 0); stands {
 			op.Verdicts = append(op.Verdicts, v)
 			continue
 		}
@@ -137,16 +143,17 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	}
 }
 
-// verdict returns the receiver's removal, if that is still due when only the failures from since on count.
-func (r *Receiver) verdict(f Failure, since time.Time) (v fsm.Verdict, stands bool) {
-	protected := r.canBeDurable() && r.hub.cluster.View().EndedPolicyProtects(r.name, r.serial)
+// verdict returns the receiver's removal, if that is still due when only the failures from since on count. outlasts is set
+// if some node has a durable backlog for it from a policy that has ended.
+func (r *Receiver) verdict(f Failure, since time.Time, outlasts bool) (v fsm.Verdict, stands bool) {
+	protected := outlasts || r.canBeDurable() && r.hub.cluster.View().EndedPolicyProtects(r.name, r.serial)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.situation()
 	s.present = since
 	if protected && !s.durable { // left to the nodes that still have a durable backlog for it
-		r.hub.budget.health.warn("failing receiver is not removed until all nodes are upgraded, because one may have durable events for it",
+		r.hub.budget.health.warn("failing receiver is not removed, because another node may have durable events for it",
 			"topic", r.name, "receiver", r.label())
 		if !r.failures.verdictIsFinal(s) {
 			r.act(r.failures.acquit(s))

@@ -17,7 +17,7 @@ var countMethod = peercall.Method[selection, int]{
 }
 
 // outlastingMethod calls a member's delivery.Hub.Outlasting. Nodes below cluster version 12 may refuse it as unknown.
-var outlastingMethod = peercall.Method[peercall.None, []topics.ID]{
+var outlastingMethod = peercall.Method[peercall.None, map[uint64]topics.ID]{
 	Name: "backlog.outlasting", Timeout: countMethod.Timeout, DownTimeout: countMethod.DownTimeout,
 }
 
@@ -37,7 +37,7 @@ type Counter struct {
 	// Local counts the events on this node; see delivery.Hub.Queued.
 	Local func(topic topics.ID, serial uint64) int
 	// LocalOutlasting is delivery.Hub.Outlasting of this node.
-	LocalOutlasting func() []topics.ID
+	LocalOutlasting func() map[uint64]topics.ID
 	// HadBacklog reports whether a node had any queued events when it last responded.
 	HadBacklog func(node string) bool
 }
@@ -45,17 +45,24 @@ type Counter struct {
 // Serve starts to serve the calls of other nodes.
 func (c *Counter) Serve() {
 	countMethod.Serve(c.Peers, func(_ context.Context, s selection) int { return c.Local(s.Topic, s.Serial) })
-	outlastingMethod.Serve(c.Peers, func(context.Context, peercall.None) []topics.ID { return c.LocalOutlasting() })
+	outlastingMethod.Serve(c.Peers, func(context.Context, peercall.None) map[uint64]topics.ID { return c.LocalOutlasting() })
+}
+
+// OutlastingReceivers implements delivery.Config.Outlasting.
+func (c *Counter) OutlastingReceivers(ctx context.Context) map[uint64]topics.ID {
+	all := map[uint64]topics.ID{}
+	replies, _ := outlastingMethod.Gather(ctx, c.Peers, append(c.Others(), c.Peers.ID()), peercall.None{})
+	for _, reply := range replies {
+		maps.Copy(all, reply)
+	}
+	return all
 }
 
 // Outlasting implements a part of http.Backlogs.
 func (c *Counter) Outlasting(ctx context.Context) map[topics.ID]bool {
 	all := map[topics.ID]bool{}
-	replies, _ := outlastingMethod.Gather(ctx, c.Peers, append(c.Others(), c.Peers.ID()), peercall.None{})
-	for _, ids := range replies {
-		for _, id := range ids {
-			all[id] = true
-		}
+	for _, id := range c.OutlastingReceivers(ctx) {
+		all[id] = true
 	}
 	return all
 }

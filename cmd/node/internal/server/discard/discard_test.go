@@ -86,7 +86,7 @@ func TestOutlastingListsTheTopicsOfTheNodesThatRespond(t *testing.T) {
 	counter := &Counter{
 		Peers:           &peers{},
 		Others:          func() []string { return []string{"up", "down"} },
-		LocalOutlasting: func() []topics.ID { return []topics.ID{3, 5} },
+		LocalOutlasting: func() map[uint64]topics.ID { return map[uint64]topics.ID{8: 3, 9: 5} },
 	}
 	counter.Serve()
 	if got := counter.Outlasting(t.Context()); !reflect.DeepEqual(got, map[topics.ID]bool{3: true, 5: true}) {
