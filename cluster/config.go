@@ -124,6 +124,9 @@ type Config struct {
 	// Join lists peer addresses (host:port) of the cluster to join at the first start. Later they only help to find
 	// other nodes. If it is empty, a first start bootstraps a cluster of one.
 	Join []string
+	// CheckFormerCluster delays a first start without Join by 3 s. Run fails if in that time a cluster reports a voter at
+	// this node's address: the node has then lost its data. A node that holds a restored backup does not wait.
+	CheckFormerCluster bool
 	// BootstrapExpect, with Join, is the number of new nodes that bootstrap a cluster together. 0 disables this.
 	BootstrapExpect int
 	// Rejoin, which needs Join, lets a node re-enter the cluster under its old id. If the node has lost its data, it
@@ -200,7 +203,7 @@ func (c Config) membership() membership.Settings {
 		Join: c.Join, BootstrapExpect: c.BootstrapExpect, Rejoin: c.Rejoin, NonVoter: c.NonVoter,
 		ReplaceMember: c.ReplaceMember, MoveVotes: c.AutoRemove.After > 0,
 		JoinByToken: c.JoinByToken, JoinToken: c.JoinToken, Program: c.Program, Instance: c.Instance,
-		RouteStandby: c.RouteStandby,
+		RouteStandby: c.RouteStandby, CheckFormerCluster: c.CheckFormerCluster,
 	}
 }
 

@@ -31,6 +31,7 @@ func (n *Node) Join(ctx context.Context, address, from string) error {
 	if err := CheckAddress(address); err != nil {
 		return err
 	}
+	n.awaitFirstStart(ctx)
 	address = n.peers.ResolveMember(ctx, address)
 	if err := n.beginJoin(ctx, address, from); err != nil {
 		return err

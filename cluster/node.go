@@ -38,6 +38,7 @@ import (
 	"floe/cluster/internal/rpc"
 	"floe/cluster/internal/storage"
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 
@@ -231,7 +232,7 @@ func (n *Node) wipe() error {
 }
 
 func (n *Node) registerMethods() {
-	n.HandleOpen("cluster.hello", rpc.JSON(n.peers.ServeHello))
+	n.rpc.HandleOpen("cluster.hello", rpc.JSON(n.serveHello))
 	n.HandleOpen("cluster.promise", rpc.JSON(n.joiner.ServePromise))
 	n.HandleOpen("cluster.join", rpc.JSON(n.member.ServeJoin))
 	n.HandleOpen("cluster.outlived", rpc.JSON(n.member.ServeOutlived))
@@ -246,6 +247,24 @@ func (n *Node) registerMethods() {
 	n.Handle("cluster.relay", n.health.ServeRelay)
 	n.Handle("cluster.keys", rpc.JSON(n.keys.Serve))
 	n.cfg.Network.Server.Serve(n.rpc.Serve)
+}
+
+func (n *Node) serveHello(ctx context.Context, caller string, from discovery.Hello) (discovery.Hello, error) {
+	reply, err := n.peers.ServeHello(ctx, caller, from)
+	if err == nil {
+		n.joiner.NoteHello(from)
+	}
+	return reply, err
+}
+
+// awaitFirstStart delays a request until a node that is about to bootstrap a cluster has done so, or has refused to.
+func (n *Node) awaitFirstStart(ctx context.Context) {
+	for {
+		changed := n.life.Changed.Next()
+		if !n.joiner.WillBootstrap() || !wake.On(ctx, changed) {
+			return
+		}
+	}
 }
 
 // admitCall returns an error unless a node of this cluster may call a method. One that is not a member may only find that
@@ -303,7 +322,12 @@ type Handler = func(ctx context.Context, fromID string, body []byte) ([]byte, er
 func (n *Node) Handle(name string, handler Handler) { n.rpc.Handle(name, handler) }
 
 // HandleOpen is like [Node.Handle], but nodes of other clusters may call the method too.
-func (n *Node) HandleOpen(name string, handler Handler) { n.rpc.HandleOpen(name, handler) }
+func (n *Node) HandleOpen(name string, handler Handler) {
+	n.rpc.HandleOpen(name, func(ctx context.Context, from string, body []byte) ([]byte, error) {
+		n.awaitFirstStart(ctx)
+		return handler(ctx, from, body)
+	})
+}
 
 // Call calls a method of the node with that id, which may be this node. It returns the errors of [Caller], or a
 // *[Refused] if the handler's error has a code.

@@ -52,6 +52,11 @@ func (n *Node) impairment() *NoQuorum {
 // for at least one election timeout. Then it polls the voters. If a majority responds, the election is merely slow and
 // it keeps waiting; otherwise it returns a *NoQuorum. It returns within 5 s, even with --timing wan.
 func (n *Node) awaitLeader(ctx context.Context, start time.Time) (string, error) {
+	if n.joiner.AwaitsFormerCluster() { // that time does not count towards an election
+		n.awaitFirstStart(ctx)
+		start = time.Now()
+	}
+
 	t := n.cfg.Timing
 	var extension time.Duration
 	for {

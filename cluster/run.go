@@ -14,6 +14,7 @@ import (
 	"floe/cluster/finding"
 	"floe/cluster/internal/advice"
 	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/membership"
 	"floe/cluster/logstore"
 )
 
@@ -194,6 +195,9 @@ func (n *Node) errNoRaft() error {
 	case id.State == logstore.New && len(n.cfg.Join) > 0:
 		return fmt.Errorf("node %s is in no cluster yet; it is contacting %s, and floe status shows the progress",
 			n.ID(), strings.Join(n.cfg.Join, ", "))
+	case n.joiner.AwaitsFormerCluster():
+		return fmt.Errorf("node %s is in no cluster yet; it bootstraps one after %v, unless a cluster has a voter at its address",
+			n.ID(), membership.FormerClusterWait)
 	case id.State == logstore.New:
 		return fmt.Errorf("node %s is in no cluster yet", n.ID())
 	}

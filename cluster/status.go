@@ -107,9 +107,10 @@ func (n *Node) hello() discovery.Hello {
 		Role: n.role(), Leader: leader, Term: term, Applied: n.state.View().Index, VoteTerm: id.VoteTerm,
 		Problems: n.recordedFindings().Problems(), Addresses: n.peers.VoterAddresses(), Marks: n.marks.List(),
 		Full: n.health.Space.Full.Load(), Halted: n.state.Halted() != nil, Unverified: !n.peers.Verified(),
-		Backup:    n.fromBackup(),
-		Kept:      n.joiner.Kept(),
-		Withdrawn: n.state.View().Access.Withdrawn,
+		Backup:        n.fromBackup(),
+		Kept:          n.joiner.Kept(),
+		WillBootstrap: n.joiner.AwaitsFormerCluster(),
+		Withdrawn:     n.state.View().Access.Withdrawn,
 	}
 	view := n.state.View()
 	h.Bootstrapping = view.ClusterID == "" || view.ExpectedVoters > 0

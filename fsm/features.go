@@ -102,6 +102,8 @@ const (
 	//   - the end of the record of ended policies; the peer call backlog.outlasting tells of their backlogs instead
 	//   - the relay and the RMR listeners of a batch in the history
 	//   - a restore that replaces the tokens and grants of a running cluster that is [Behind] the backup
+	//   - the optional fields WillBootstrap and Survivor in hellos; older nodes ignore them, so they are used before the
+	//     cluster has this version
 	Version12 = 12
 
 	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.

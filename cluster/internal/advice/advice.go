@@ -5,9 +5,12 @@ package advice
 // suggest deleting it.
 const MoveAside = "move this directory aside and keep it (it may hold changes or undelivered events that no other node has)"
 
-// WithJoin is how a node starts once its data is gone. Without --join, it would bootstrap a new cluster, which
+// WithJoin is how a node starts once its data is gone. Without --join, it might bootstrap a new cluster, which
 // has no tokens or grants and so serves any client.
-const WithJoin = "with --join (and --join-token-file, if the cluster has TLS or tokens)"
+const WithJoin = "with --join" + AndJoinToken
+
+// AndJoinToken follows a mention of --join.
+const AndJoinToken = " (and --join-token-file, if the cluster has TLS or tokens)"
 
 // Replace says how to replace a node whose data directory cannot be used.
 func Replace(id string) string {

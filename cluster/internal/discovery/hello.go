@@ -45,6 +45,8 @@ type Hello struct {
 	Problems    []string       `json:"problems,omitempty"`
 	// Bootstrapping is set until the sender's state shows a completed bootstrap.
 	Bootstrapping bool `json:"bootstrapping,omitempty"`
+	// WillBootstrap is set by a new node that is about to bootstrap a cluster by itself. A join request waits for that.
+	WillBootstrap bool `json:"will_bootstrap,omitempty"`
 	// Withdrawn is the index of the latest withdrawal of access that the sender has applied.
 	Withdrawn uint64 `json:"withdrawn,omitempty"`
 	// Backup identifies the backup that a new node holds, or that the sender's cluster was bootstrapped from.
@@ -77,6 +79,9 @@ const Stopping = "it is stopping"
 
 // CanAdmit reports whether the sender can forward a join request to a leader.
 func (h Hello) CanAdmit() bool { return h.State == logstore.Member && h.Leader != "" }
+
+// TakesJoins reports whether a new node may send its join request to the sender.
+func (h Hello) TakesJoins() bool { return h.State == logstore.Member || h.WillBootstrap }
 
 // Serves reports whether the sender is a member of cluster and takes part in Raft.
 func (h Hello) Serves(cluster string) bool {

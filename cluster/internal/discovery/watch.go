@@ -70,11 +70,11 @@ func (s *Service) Watch(ctx context.Context, w Watch) {
 			s.votersDownSince.Store(nil) // a node that has just joined may not know yet that its leader is a voter
 			backoff.Reset()
 			w.OnLeader()
-			interval := IdleInterval
 			if newMiss || w.leadsWithoutAVoter() {
-				interval = MaxInterval
+				wake.After(ctx, MaxInterval, elected, liveness)
+			} else {
+				w.idle(ctx, elected, liveness)
 			}
-			wake.After(ctx, interval, elected, liveness)
 			wake.After(ctx, MinInterval, elected) // so that several nodes that appear at once cause only one round
 			continue
 		}
@@ -85,8 +85,32 @@ func (s *Service) Watch(ctx context.Context, w Watch) {
 	}
 }
 
+// idle waits for IdleInterval, or one of the events. A leader stops waiting when it loses a voter, because gossip takes
+// longer to notice that than an empty node at the voter's address waits for a hello.
+func (w Watch) idle(ctx context.Context, elected, liveness <-chan struct{}) {
+	end := time.After(IdleInterval)
+	var check <-chan time.Time
+	if w.Raft.Leads() {
+		check = time.Tick(MaxInterval / 4)
+	}
+	for {
+		select {
+		case <-check:
+			if !w.leadsWithoutAVoter() {
+				continue
+			}
+		case <-end:
+		case <-elected:
+		case <-liveness:
+		case <-ctx.Done():
+		}
+		return
+	}
+}
+
 // leadsWithoutAVoter reports whether this node leads and has lost contact with a voter. That voter may have been
-// recovered, which only a hello shows. Until then, this cluster acknowledges changes that it is going to lose.
+// recovered, which only a hello shows. Until then, this cluster acknowledges changes that it is going to lose. The voter
+// may also have lost its data, and be about to bootstrap a second cluster.
 func (w Watch) leadsWithoutAVoter() bool {
 	return w.Raft.Leads() && slices.ContainsFunc(w.Raft.Servers().Voters(), w.Raft.Gate.Lost)
 }

@@ -46,7 +46,7 @@ func (j *Joiner) yieldsTo(id, backup string, kept fsm.Recency) bool {
 
 // hasOtherState reports whether this node would lose its restored backup in a cluster with the sender.
 func (j *Joiner) hasOtherState(h discovery.Hello) bool {
-	hasState := h.State == logstore.Member || h.Backup != ""
+	hasState := h.TakesJoins() || h.Backup != ""
 	return j.Backup != "" && hasState && h.Backup != j.Backup
 }
 
@@ -100,8 +100,8 @@ func (j *Joiner) tryBootstrap(ctx context.Context, hellos []discovery.Hello) (do
 	}
 	others := map[string]discovery.Hello{}
 	for _, h := range hellos {
-		if h.Cluster != "" {
-			return false, nil // a cluster exists, so join it
+		if h.Cluster != "" || h.WillBootstrap {
+			return false, nil // a cluster exists or is about to, so join it
 		}
 		if h.State != logstore.New || h.Expect != j.BootstrapExpect {
 			continue
@@ -162,10 +162,10 @@ func (j *Joiner) bootstrap() error {
 	return j.Life.Bootstrap(cluster)
 }
 
-// WillBootstrap reports whether this node is bootstrapping a cluster, or is certain to.
+// WillBootstrap reports whether this node is bootstrapping a cluster, or will without another node.
 func (j *Joiner) WillBootstrap() bool {
 	state := j.Life.State()
-	return state == lifecycle.Bootstrapping || state == lifecycle.New && len(j.Join) == 0
+	return state == lifecycle.Bootstrapping || state == lifecycle.New && len(j.Join) == 0 && j.claim.Load() == nil
 }
 
 // InitCommand returns the first command of a cluster that this node bootstraps.

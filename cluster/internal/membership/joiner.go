@@ -35,6 +35,7 @@ type Settings struct {
 	Rejoin, NonVoter, JoinByToken bool
 	ReplaceMember, MoveVotes      bool
 	RouteStandby                  bool
+	CheckFormerCluster            bool
 	JoinToken, Program, Instance  string
 }
 
@@ -104,6 +105,7 @@ type Joiner struct {
 	token, requester atomic.Pointer[string]
 	resumeAt         atomic.Pointer[string]         // see Resume
 	restored         atomic.Pointer[fsm.KeepAccess] // see Bring
+	claim            atomic.Pointer[claim]          // see NoteHello
 	// sawCluster is set, if Rejoin is, once a node in the join list has reported a cluster. This node then never
 	// bootstraps one.
 	sawCluster atomic.Bool
@@ -128,7 +130,7 @@ func (j *Joiner) UseToken(token string) { j.token.Store(&token) }
 // left the state New, or ctx is done.
 func (j *Joiner) Begin(ctx context.Context) error {
 	if len(j.Join) == 0 {
-		return j.bootstrap()
+		return j.beginAlone(ctx)
 	}
 	backoff := wake.Backoff{Min: discovery.MinInterval, Max: discovery.MaxInterval}
 	for attempt := 1; ctx.Err() == nil; attempt++ {
@@ -181,7 +183,7 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 		return false, nil
 	}
 	for _, h := range hellos {
-		if h.State != logstore.Member {
+		if !h.TakesJoins() {
 			continue
 		}
 		accepted, err := j.request(ctx, h.Address, JoinRequest{Term: h.Term, Applied: h.Applied})

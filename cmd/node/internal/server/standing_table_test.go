@@ -52,7 +52,7 @@ func (p *posing) View() *fsm.View {
 
 func (p *posing) Identity() logstore.Identity {
 	switch {
-	case p.is(standing.Outside):
+	case p.is(standing.Outside), p.is(standing.Checking):
 		return logstore.Identity{State: logstore.New}
 	case p.is(standing.Former):
 		return logstore.Identity{State: logstore.Removed}
@@ -104,7 +104,9 @@ func startPosingNode(t *testing.T) posingNode {
 }
 
 func (n posingNode) enter(phase standing.Phase) {
-	stages := map[standing.Phase]stage{standing.Starting: stageStarting, standing.Stopping: stageStopping, standing.Aborted: stageAborted}
+	stages := map[standing.Phase]stage{
+		standing.Checking: stageStarting, standing.Starting: stageStarting, standing.Stopping: stageStopping, standing.Aborted: stageAborted,
+	}
 	next, listed := stages[phase]
 	if !listed {
 		next = stageStarted

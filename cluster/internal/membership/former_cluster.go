@@ -1,0 +1,121 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"al.essio.dev/pkg/shellescape"
+
+	"floe/cluster/atomicfile"
+	"floe/cluster/internal/advice"
+	"floe/cluster/internal/discovery"
+	"floe/cluster/logstore"
+)
+
+// A node that has lost its data and has no join list looks like the first node of a new cluster. Only its former cluster
+// knows better, and keeps sending hellos to its address. So the node waits for those before it bootstraps. It never acts
+// on a later hello, because old nodes that return could then stop a restored cluster.
+
+// FormerClusterWait is how long a new node waits for a hello. A member that misses a voter sends one at least every
+// discovery.MaxInterval, plus the time that a round takes.
+const FormerClusterWait = discovery.MaxInterval + time.Second
+
+// claimFile holds a claim. Without it, a node that a service manager keeps restarting would bootstrap as soon as it misses
+// the hellos once.
+const (
+	claimFile   = "former-cluster"
+	claimFormat = "%s %s %s %q\n"
+)
+
+// claim is a member's report that this node's address belongs to a voter of its cluster.
+type claim struct {
+	cluster, voter string
+	// member and memberAddress identify the node that has reported it.
+	member, memberAddress string
+}
+
+// NoteHello records whether the sender of a hello expects a voter at this node's address.
+func (j *Joiner) NoteHello(from discovery.Hello) {
+	if from.State != logstore.Member || !j.AwaitsFormerCluster() {
+		return
+	}
+	for id, address := range from.Addresses {
+		if address == j.Address && id != from.ID {
+			j.claim.CompareAndSwap(nil, &claim{from.Cluster, id, from.ID, from.Address})
+			j.Life.Changed.Fire()
+		}
+	}
+}
+
+// AwaitsFormerCluster reports whether this new node will bootstrap, unless a cluster claims its address first.
+func (j *Joiner) AwaitsFormerCluster() bool {
+	return j.CheckFormerCluster && j.Backup == "" && j.Life.Identity().State == logstore.New && j.WillBootstrap()
+}
+
+// beginAlone bootstraps a cluster of one, unless the node's address belongs to a voter of an existing cluster.
+func (j *Joiner) beginAlone(ctx context.Context) error {
+	if !j.AwaitsFormerCluster() {
+		return j.bootstrap()
+	}
+	if err := j.loadClaim(); err != nil {
+		return err
+	}
+
+	j.Log.Info("no data and no --join: checking that no cluster has a voter at this address", "address", j.Address,
+		"wait", FormerClusterWait)
+	waited := time.After(FormerClusterWait)
+	for {
+		changed := j.Life.Changed.Next()
+		if c := j.claim.Load(); c != nil {
+			j.Life.ConditionChanged()
+			return errors.Join(j.refusal(c), j.saveClaim(c))
+		}
+		select {
+		case <-changed:
+		case <-waited:
+			if j.claim.Load() == nil {
+				return j.bootstrap()
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (j *Joiner) refusal(c *claim) error {
+	return fmt.Errorf("node %q, data directory %s: is empty, but node %s has reported that %s is the address of voter %s "+
+		"of cluster %s; no second cluster was started. If the data is elsewhere (another --data, an unmounted disk), start "+
+		"with that. If it is lost, run `floe remove %[5]s` on that cluster, or floe recover if it has no majority, and start "+
+		"with --join %[7]s%[8]s. For a new cluster at this address, remove %[5]s too or stop the old nodes, and start with "+
+		"a new data directory",
+		j.ID, j.Dir, c.member, j.Address, c.voter, c.cluster, shellescape.Quote(c.memberAddress), advice.AndJoinToken)
+}
+
+func (j *Joiner) saveClaim(c *claim) error {
+	record := fmt.Appendf(nil, claimFormat, c.cluster, c.voter, c.member, c.memberAddress)
+	return atomicfile.Write(filepath.Join(j.Dir, claimFile), record)
+}
+
+// loadClaim restores the claim that has stopped an earlier start, if there is one.
+func (j *Joiner) loadClaim() error {
+	path := filepath.Join(j.Dir, claimFile)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	var c claim
+	if _, err := fmt.Sscanf(string(text), claimFormat, &c.cluster, &c.voter, &c.member, &c.memberAddress); err != nil {
+		return fmt.Errorf("read %s: %w; start with --join, or with a new data directory", path, err)
+	}
+	j.claim.Store(&c)
+	return nil
+}
