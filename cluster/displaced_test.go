@@ -44,7 +44,7 @@ func TestDisplacedMajorityIsReportedAndCanBeRecoveredAfterItHasJoined(t *testing
 		time.Sleep(time.Minute)
 		must(t, os.Remove(filepath.Join(majority[0].Config.DataDir, "displaced"))) // v0.6.0 does not write it
 		for _, old := range majority {
-			if !reportsProblem(old, "directory aside, and start that node with --join") { // or it would start a cluster without tokens
+			if !reportsProblem(old, "floe recover --start-over on each node of the old cluster") {
 				t.Errorf("a displaced node reports %q", old.Problems())
 			}
 			if !reportsProblem(old, "To undo the recovery") {

@@ -37,6 +37,7 @@ import (
 	"floe/cluster/internal/replica"
 	"floe/cluster/internal/rpc"
 	"floe/cluster/internal/storage"
+	"floe/cluster/internal/survivor"
 	"floe/cluster/logstore"
 	"floe/cluster/wake"
 	"floe/fsm"
@@ -64,6 +65,7 @@ type Node struct {
 	problems *health.Problems
 	joiner   *membership.Joiner
 	member   *membership.Member
+	survivor *survivor.Tracker
 	keys     *gossip.Rotation
 	gatherer gatherer
 
@@ -137,6 +139,9 @@ func (n *Node) load(lock *logstore.DirLock) error {
 		ID: n.Identity().NodeID, Nonce: lifecycle.RandomHex(8), Address: cfg.Network.Address, Dir: cfg.DataDir,
 		Started: started, Election: cfg.Timing.Election, PollTimeout: cfg.Timing.pollTimeout(), Log: n.log,
 	}
+	if err := n.loadSurvivor(); err != nil {
+		return err
+	}
 	n.problems = health.NewProblems(n.log)
 	n.problems.Reword = cfg.RewordProblem
 	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), BeforePublish: n.beforePublish, OnHalt: func(h *fsm.Halt) {
@@ -165,6 +170,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 		Process: n.self, Join: cfg.Join, Life: n.life, State: n.state, Book: book, RPC: n.rpc,
 		Witness: discovery.LoadWitness(cfg.DataDir, n.life.Cluster(), n.log), Pace: new(raftnet.LeaderPace),
 		Raft: n.raft, Self: n.hello, StoredIndex: n.dir.LastIndex, OnWithdrawal: n.health.LearnWithdrawal,
+		OnSurvivor: n.survivor.Learn,
 	}
 	ring, err := gossip.LoadRing(n.self.ID, cfg.DataDir, cfg.GossipKey, n.log)
 	if err != nil {

@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +20,7 @@ import (
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/recovery"
 	"floe/cluster/internal/rpc"
+	"floe/cluster/internal/survivor"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -91,10 +94,15 @@ type Recovery struct {
 	// MissedWithdrawal is set if the node has heard of a withdrawal of access that its log lacks.
 	MissedWithdrawal bool `json:"missed_withdrawal,omitempty"`
 
-	lock     *logstore.DirLock
-	log      hclog.Logger
-	identity logstore.Identity
-	data     *recovery.Data
+	// From is set when starting over. It is the directory with the files from before the earlier recovery, which the
+	// fields above describe.
+	From string `json:"from,omitempty"`
+
+	startsOver bool
+	lock       *logstore.DirLock
+	log        hclog.Logger
+	identity   logstore.Identity
+	data       *recovery.Data
 }
 
 // OpenRecovery reads the data directory of a stopped node and describes a recovery with these members, which must
@@ -102,17 +110,26 @@ type Recovery struct {
 //
 // Errors: *logstore.LockedError while the node runs, *[Refused], *[DamagedData], and others of logstore.
 func OpenRecovery(dir string, members []RecoveredMember, log hclog.Logger) (*Recovery, error) {
-	if log == nil {
-		log = hclog.NewNullLogger()
+	return openRecovery(&Recovery{Dir: dir, Members: members, log: log})
+}
+
+// ReopenRecovery is like [OpenRecovery], but starts over: if the node was recovered, it reads the files that were saved
+// then. Its changes since that recovery are lost. Either all survivors start over, or none does.
+func ReopenRecovery(dir string, members []RecoveredMember, log hclog.Logger) (*Recovery, error) {
+	return openRecovery(&Recovery{Dir: dir, Members: members, log: log, startsOver: true})
+}
+
+func openRecovery(r *Recovery) (_ *Recovery, err error) {
+	dir := r.Dir
+	if r.log == nil {
+		r.log = hclog.NewNullLogger()
 	}
 	if _, err := logstore.ReadIdentity(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil, refused(rpc.CodeInvalid, "%s holds no node data", dir)
 	}
-	lock, err := logstore.Lock(dir)
-	if err != nil {
+	if r.lock, err = logstore.Lock(dir); err != nil {
 		return nil, err
 	}
-	r := &Recovery{Dir: dir, Members: members, lock: lock, log: log}
 	if err := r.examine(); err != nil {
 		return nil, errors.Join(explainCorrupt(dir, err), r.Close())
 	}
@@ -149,16 +166,21 @@ func (r *Recovery) examine() (err error) {
 	if recovery.Recovered(r.Dir) {
 		return refused(CodeAlready, "%s is recovered already; start the node", r.Dir)
 	}
-	id := r.identity
+	current := r.identity.ClusterID
+	if err := r.checkEarlier(); err != nil {
+		return err
+	}
+
+	id, dir := r.identity, cmp.Or(r.From, r.Dir)
 	r.Node, r.ClusterID = id.NodeID, lifecycle.ClusterUUID(id.ClusterID)
 	r.Membership = string(id.State)
 	noState := refused(CodeNotMember, "node %s holds no state of a cluster (it is %s); there is nothing to recover",
 		id.NodeID, id.State)
-	hasLog := slices.Contains(recovery.StateFiles(r.Dir), datadir.Log)
+	hasLog := slices.Contains(recovery.StateFiles(dir), datadir.Log)
 	if id.State != logstore.Member && !hasLog {
 		return noState
 	}
-	if r.data, err = recovery.Read(r.Dir, id, r.log); err != nil {
+	if r.data, err = recovery.Read(dir, id, r.log); err != nil {
 		return err
 	}
 	if id.State == logstore.New || r.data.State.View().ClusterID == "" {
@@ -166,8 +188,63 @@ func (r *Recovery) examine() (err error) {
 	}
 	r.Last, r.Term, r.LastTime, r.Committed = r.data.Last, r.data.Term, r.data.LastTime, r.data.Committed
 	r.StateTime = r.stateTime()
-	r.MissedWithdrawal = health.MissedWithdrawal(r.Dir, id.ClusterID, r.Last)
-	return r.checkMembers()
+	r.MissedWithdrawal = health.MissedWithdrawal(dir, id.ClusterID, r.Last)
+	if err := r.checkMembers(); err != nil {
+		return err
+	}
+	if r.Group == current { // a name must not stand for two histories
+		return refused(CodeAlready, "%s has started over with these members already; start the node", r.Dir)
+	}
+	return nil
+}
+
+// checkEarlier considers the node's last recovery. To start over, it selects the files that were saved then. Otherwise it
+// refuses to build on a recovery that a listed survivor has not joined, because that survivor has no state to recover.
+func (r *Recovery) checkEarlier() error {
+	earlier, err := survivor.Read(r.Dir, r.identity.ClusterID)
+	if err != nil && r.startsOver {
+		return err
+	}
+	if earlier == nil { // a lost record must not prevent a recovery
+		return nil
+	}
+
+	if r.startsOver {
+		return r.selectSaved(earlier)
+	}
+
+	const startOver = "To change the order or the members, add --start-over on every survivor (startOver=true in the Helm chart)"
+	if !earlier.Settled && r.identity.State == logstore.Joining {
+		return refused(CodeAlready, "%s is recovered already; start the node. %s", r.Dir, startOver)
+	}
+	for _, m := range r.Members {
+		if slices.Contains(earlier.Waiting, m.ID) {
+			return refused(CodeAlready, "%s is recovered already, and node %s has not joined since; run the same command "+
+				"there if it still lacks that, and start both. %s", r.Dir, m.ID, startOver)
+		}
+	}
+	return nil
+}
+
+// selectSaved makes the recovery read the files from before an earlier one. That one may have succeeded long ago, so the
+// state of a former member, and of the member that is listed first, is never given up.
+func (r *Recovery) selectSaved(earlier *survivor.Record) (err error) {
+	if lifecycle.StateOf(r.identity).Idle() {
+		return nil
+	}
+	if r.identity.State == logstore.Member && r.identity.NodeID == r.Members[0].ID {
+		return refused(CodeAlready, "%s is recovered already, and is listed first, so starting over would lose its changes "+
+			"since then; start the node, or list first the survivor that refuses to start. To recover from a new loss, "+
+			"leave out --start-over", r.Dir)
+	}
+
+	r.From = filepath.Join(r.Dir, earlier.Saved)
+	r.identity, err = logstore.ReadIdentity(r.From)
+	if errors.Is(err, fs.ErrNotExist) {
+		return refused(rpc.CodeInvalid, "cannot start over, because the files from before the last recovery are no longer "+
+			"in %s; put them back, or leave this node out of --members, and let it join as a new node", r.From)
+	}
+	return err
 }
 
 func (r *Recovery) stateTime() time.Time {
@@ -216,6 +293,9 @@ func (r *Recovery) checkMembers() error {
 	if r.identity.State == logstore.Removed && len(kept) == 1 { // several survivors must all compute the same name
 		r.Group = lifecycle.NextGeneration(r.Group, kept) // outranks the recovery that displaced the node
 	}
+	if r.startsOver { // outranks the earlier recovery, and so displaces the nodes that have joined it
+		r.Group = lifecycle.NextGeneration(r.Group, kept)
+	}
 	if !view.Distribution.Standby {
 		r.Apps = view.AppNames()
 	}
@@ -246,12 +326,19 @@ func (r *Recovery) members(incarnation uint64) []fsm.Member {
 // Recover makes the node part of a new generation of its cluster that consists of Members only. It returns the path of
 // a backup of the data directory. The first member keeps its complete log and is the only voter. Any other member is
 // emptied, because the survivors' logs may conflict; it then catches up like a joining node, and is promoted unless it
-// is one of NonVoters.
+// is one of NonVoters. If its log was ahead of the first member's, [Node.Run] fails instead; see [DiscardNewer].
 //
 // If Recover is interrupted, the node refuses to start until it has been run again.
 func (r *Recovery) Recover(now time.Time) (saved string, err error) {
 	next := r.nextIdentity()
-	return r.data.Recover(next, r.members(lifecycle.IncarnationOf(next)), now)
+	var survivors []survivor.Member
+	for _, m := range r.Members {
+		survivors = append(survivors, survivor.Member(m))
+	}
+	return r.data.Recover(recovery.Plan{
+		Dir: r.Dir, Next: next, Members: r.members(lifecycle.IncarnationOf(next)),
+		Record: survivor.NewRecord(r.Group, r.Node, survivors, raftnet.Position{Term: r.Term, Index: r.Last}),
+	}, now)
 }
 
 // nextIdentity returns the node's identity after the recovery. A node whose data is deleted keeps its incarnation,

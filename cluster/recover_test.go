@@ -243,16 +243,17 @@ func TestLostNodeThatJoinsTheRecoveredClusterStops(t *testing.T) {
 	})
 }
 
-// All survivors get the state of the first node in the member list, even if they had more entries or start earlier.
-// They need no join token.
+// All survivors get the state of the first node in the member list, even if they start earlier. Those that had more
+// entries need the operator's consent. They need no join token.
 func TestSurvivorsAdoptTheStateOfTheFirst(t *testing.T) {
 	changesRaftAddress(t)
 	for name, test := range map[string]struct {
-		order  []int
-		topics int
+		order   []int
+		topics  int
+		discard bool
 	}{
-		"the first is ahead":  {[]int{2, 0, 1}, 9},
-		"the first is behind": {[]int{1, 2}, 1},
+		"the first is ahead":  {order: []int{2, 0, 1}, topics: 9},
+		"the first is behind": {order: []int{1, 2}, topics: 1, discard: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -279,6 +280,9 @@ func TestSurvivorsAdoptTheStateOfTheFirst(t *testing.T) {
 					}
 				}
 				for _, n := range left[1:] {
+					if test.discard {
+						discardNewer(t, n)
+					}
 					n.Start()
 					if v := n.View(); v.Index != 0 {
 						t.Fatalf("%s kept its own state, up to index %d", n.Name, v.Index)
@@ -438,7 +442,7 @@ func TestRecoveryDeletesOlderSnapshots(t *testing.T) {
 		c := lostMajority(t)
 		n := c.Nodes[0]
 		var left []string
-		for _, others := range []string{",n2=h:2,n3=h:3", ",n2=h:2", ""} { // each creates a snapshot at the same index
+		for _, others := range []string{",n2=h:2,n3=h:3", "", ""} { // each creates a snapshot at the same index
 			recoverNode(t, n, "n1="+n.Address+others)
 			if left, _ = filepath.Glob(filepath.Join(n.Config.DataDir, "snapshots", "*", "state.bin")); len(left) != 1 {
 				t.Fatalf("snapshots: %v", left)

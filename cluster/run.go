@@ -83,6 +83,8 @@ func (n *Node) runStates(ctx context.Context) (diskHangs bool, err error) {
 			}
 			n.problems.SetAs(code, "idle", n.errNoRaft().Error())
 			err = n.joiner.Idle(ctx)
+		case n.unsettled() != nil:
+			err = n.compareSurvivors(ctx)
 		case n.health.Failure() != nil:
 			err = n.runOutOfService(ctx)
 		default:
@@ -200,6 +202,9 @@ func (n *Node) errNoRaft() error {
 			n.ID(), membership.FormerClusterWait)
 	case id.State == logstore.New:
 		return fmt.Errorf("node %s is in no cluster yet", n.ID())
+	}
+	if r := n.unsettled(); r != nil {
+		return errors.New(n.survivor.Wait(r))
 	}
 	return cmp.Or(n.health.Failure(), fmt.Errorf("node %s is starting or stopping", n.ID()))
 }

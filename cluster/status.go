@@ -109,6 +109,7 @@ func (n *Node) hello() discovery.Hello {
 		Full: n.health.Space.Full.Load(), Halted: n.state.Halted() != nil, Unverified: !n.peers.Verified(),
 		Backup:        n.fromBackup(),
 		Kept:          n.joiner.Kept(),
+		Survivor:      n.survivor.Report(id.ClusterID),
 		WillBootstrap: n.joiner.AwaitsFormerCluster(),
 		Withdrawn:     n.state.View().Access.Withdrawn,
 	}
@@ -222,6 +223,9 @@ func (n *Node) recordedFindings() finding.List {
 	}
 	if text := n.peers.DisplacedMajority(); text != "" {
 		found["displaced"] = finding.Finding{Code: finding.Membership, Text: text}
+	}
+	if text := n.survivorProblem(); text != "" {
+		found["survivor"] = finding.Finding{Code: finding.Membership, Text: text}
 	}
 	var all finding.List
 	for _, key := range slices.Sorted(maps.Keys(found)) {

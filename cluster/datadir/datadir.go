@@ -61,6 +61,7 @@ var table = []row{
 	{"token-request.json", ofCluster}, // a request for a token from the node's machine
 	{"missed-withdrawal", ofCluster},  // a withdrawal of access that the node has not applied
 	{"displaced", ofCluster},          // the recovery that has removed the node
+	{"survivor.json", ofCluster},      // the node's part in its last recovery
 	{"recovering", ofCluster},         // the next identity, during a recovery
 	{"restored", ofCluster},           // the state of a backup, until the node is in a cluster
 	{Identity, ofCluster},             // last, so that an interrupted restore keeps the node's id

@@ -32,6 +32,7 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"stopWaitSeconds=-1": "stopWaitSeconds", "recover=floe-0": "helm template only",
 		"restore=floe-0": "helm template only", "restore=other-0": "must name a pod",
 		"recover=floe-1,survivors=floe-2": "must include", "recover=floe-1,survivors=floe-1 x": "must name a pod",
+		"recover=floe-1,startOver=true,discardNewer=true": "either startOver or discardNewer",
 		"recover=other-0": "must name a pod", "ric.standby=true": "requires ric.enabled",
 	} {
 		upgrade := fmt.Sprint("--is-upgrade=", strings.HasSuffix(value, "=floe-0"))
@@ -182,13 +183,16 @@ func TestChartRecoversWithAllSurvivorsAndPreviewsWithoutConsent(t *testing.T) {
 	t.Parallel()
 	const domain = ".floe-peers.ricplt.svc.cluster.local:7400"
 	for values, want := range map[string]string{
-		"recover=floe-1": "floe-1=floe-1" + domain + " --yes",
-		"recover=floe-1,survivors=floe-4 floe-1,preview=true": "floe-4=floe-4" + domain + ",floe-1=floe-1" + domain,
+		"recover=floe-1": "--members=floe-1=floe-1" + domain + " --yes",
+		"recover=floe-1,survivors=floe-4 floe-1,preview=true": "--members=floe-4=floe-4" + domain + ",floe-1=floe-1" + domain,
+		"recover=floe-1,startOver=true":                       "--members=floe-1=floe-1" + domain + " --start-over --yes",
+		"recover=floe-1,discardNewer=true":                    "--discard-newer --yes",
+		"recover=floe-1,discardNewer=true,preview=true":       "--discard-newer",
 	} {
 		job := render(t, "--set", values+",secrets.tls=a,secrets.gossip=b")["Job/floe-recover"]
 		container := job.Spec.Template.Spec.Containers[0]
-		if got := strings.Join(container.Args, " "); got != "recover --members="+want {
-			t.Errorf("%s: args = %s, want --members=%s", values, got, want)
+		if got := strings.Join(container.Args, " "); got != "recover "+want {
+			t.Errorf("%s: args = %s, want recover %s", values, got, want)
 		}
 		if !slices.Contains(container.Env, variable{"FLOE_TLS_CERT", "/secrets/tls/floe-1.crt"}) {
 			t.Errorf("%s: environment = %v, want the pod's certificate", values, container.Env)

@@ -102,17 +102,77 @@ func drillLostMajority(d *drill) {
 	}
 }
 
-func drillSeveralSurvivors(d *drill) {
-	bootstrap := d.startCluster()
-	addVoters := d.open("clustering.md#add-a-node").with(" --non-voter", "")
+// logEnd is the last entry of a stopped node's log.
+type logEnd struct{ term, index int }
+
+func (e logEnd) after(other logEnd) bool {
+	return cmp.Or(e.term-other.term, e.index-other.index) > 0
+}
+
+// lastEntry reads the end of a node's log from the preview of a recovery.
+func (d *drill) lastEntry(id string) (e logEnd) {
+	d.t.Helper()
+	preview, _ := d.try("floe recover --data " + id + " --members " + id + "=127.0.0.1:7400") // a preview exits with an error
+	_, err := fmt.Sscanf(regexp.MustCompile(`entry \d+ in term \d+`).FindString(preview), "entry %d in term %d", &e.index, &e.term)
+	d.must(err)
+	return e
+}
+
+// keepTwoOfFive leaves two stopped survivors, of which n1 lacks the topic "acknowledged" and the current route.
+func (d *drill) keepTwoOfFive() (bootstrap, addVoters section) {
+	bootstrap = d.startCluster()
+	addVoters = d.open("clustering.md#add-a-node").with(" --non-voter", "")
 	addVoters.follow()
 	d.runLines("stop n1")
 	d.check("n1 misses a change", failover)
+	d.run("floe create acknowledged")
 	d.run("floe topics --addr 127.0.0.3") // n2 has it
 	d.loseNodes("n3", "n4", "n5")
 	d.checkTraffic("lose the majority", lostDisk)
 	d.runLines("stop n2")
+	return bootstrap, addVoters
+}
 
+// recoverInWrongOrder lists n1 before n2, and leaves only n1 running.
+func (d *drill) recoverInWrongOrder(bootstrap section) {
+	for _, id := range []string{"n1", "n2"} {
+		d.run("floe recover --data " + id + " --members n1=127.0.0.2:7400,n2=127.0.0.3:7400 --yes")
+	}
+	bootstrap.run("--id n1")
+	output, err := d.try(bootstrap.command("--id n2"))
+	if err == nil || !strings.Contains(output, "may have changes that the recovered cluster lacks") {
+		d.report(findings{"n2 has not refused to start": output})
+	}
+	d.runFailing("floe status --check --addr 127.0.0.2", "may lack acknowledged changes")
+}
+
+func drillWrongOrder(d *drill) {
+	bootstrap, addVoters := d.keepTwoOfFive()
+	correct := d.open("backup-and-recovery.md#correct-the-order-of-survivors")
+	d.allowRouteChange()
+	d.recoverInWrongOrder(bootstrap)
+	d.runLines("stop n1")
+	correct.run("--data n2 --members", "--data n1 --members")
+	bootstrap.run("--id n1", "--id n2")
+	d.run("floe topics | grep acknowledged")
+	d.check("start over", outage)
+	addVoters.follow()
+	d.check("add new nodes", unnoticed)
+
+	d.runLines("stop n1\nfloe create dispensable\nfloe topics --addr 127.0.0.3")
+	d.loseNodes("n4", "n5")
+	d.runLines("stop n2")
+	d.recoverInWrongOrder(bootstrap)
+	d.runFailing("floe recover --data n2 --discard-newer", "add --yes")
+	correct.run("--discard-newer")
+	bootstrap.run("--id n2")
+	d.retry("floe status --check --addr 127.0.0.2")
+	d.run("! floe topics | grep dispensable")
+	d.check("discard", outage)
+}
+
+func drillSeveralSurvivors(d *drill) {
+	bootstrap, addVoters := d.keepTwoOfFive()
 	recovery := d.open("backup-and-recovery.md#recover-from-a-lost-majority")
 	flag := d.open("backup-and-recovery.md#several-survivors").quote("--members")
 	command := func(member string, members ...string) string {
@@ -121,16 +181,9 @@ func drillSeveralSurvivors(d *drill) {
 		return recovery.with("--data n1", "--data "+id, flag+" n1=127.0.0.2:7400", list).command("floe recover")
 	}
 	members := []string{"n1=127.0.0.2:7400", "n2=127.0.0.3:7400"}
-	terms, indexes := map[string]int{}, map[string]int{}
-	for _, member := range members {
-		preview, _ := d.try(command(member, member)) // a preview exits with an error
-		var term, index int
-		_, err := fmt.Sscanf(regexp.MustCompile(`entry \d+ in term \d+`).FindString(preview), "entry %d in term %d", &index, &term)
-		d.must(err)
-		terms[member] = term
-		indexes[member] = index
+	if d.lastEntry("n2").after(d.lastEntry("n1")) {
+		slices.Reverse(members)
 	}
-	slices.SortFunc(members, func(a, b string) int { return cmp.Or(terms[b]-terms[a], indexes[b]-indexes[a]) })
 	for _, member := range members {
 		d.run(command(member, members...) + " " + recovery.quote("--yes"))
 	}

@@ -78,9 +78,13 @@ func drillUndoRecovery(d *drill) {
 	d.checkTraffic("a refused recovery", failover)
 	d.run(mistake + " " + d.open("backup-and-recovery.md#undo-a-recovery").quote("--force"))
 	bootstrap.run("--id n3")
-	d.retry("grep removed n1/identity.json")
-	d.runLines("stop n1\nstop n2\nstop n3\nmv n2 n2.old\nmv n3 n3.old")
-	d.run(recovery.command("floe recover") + " --yes")
+	d.retry("grep removed n1/identity.json && grep removed n2/identity.json")
+	d.runLines("stop n1\nstop n2\nstop n3")
+	undo := d.open("backup-and-recovery.md#undo-a-recovery")
+	if d.lastEntry("n2").after(d.lastEntry("n1")) { // the manual takes n1 for the last leader
+		undo = undo.with("n1=127.0.0.2:7400,n2=127.0.0.3:7400", "n2=127.0.0.3:7400,n1=127.0.0.2:7400")
+	}
+	undo.follow()
 	bootstrap.follow()
 	d.run("floe topics | grep later")
 	d.check("undo", crash)

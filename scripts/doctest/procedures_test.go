@@ -103,6 +103,9 @@ var drillPlans = []drillPlan{
 	{name: "several-survivors", run: drillSeveralSurvivors, soak: true, covers: sectionList{
 		"backup-and-recovery.md": {"several-survivors"},
 	}},
+	{name: "wrong-order-of-survivors", run: drillWrongOrder, soak: true, covers: sectionList{
+		"backup-and-recovery.md": {"correct-the-order-of-survivors"},
+	}},
 	{name: "restore-stopped-nodes", run: drillRestoreStoppedNodes, soak: true, covers: sectionList{
 		"backup-and-recovery.md": {"restore-into-stopped-nodes"},
 	}},

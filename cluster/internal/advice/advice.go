@@ -19,9 +19,8 @@ func Replace(id string) string {
 
 // UndoRecovery says how to return to the state of a node that a recovery has displaced.
 func UndoRecovery(node string) string {
-	return "To undo the recovery, stop all nodes, run floe recover on " + node + " with only itself in --members, " +
-		"and start it. Move the wrongly recovered node's directory aside, and start that node " + WithJoin +
-		". Start each remaining node without --join and --bootstrap-expect, and run floe join on it, with a join token if it needs one"
+	return "To undo the recovery, stop all nodes, run floe recover --start-over on each node of the old cluster, with " +
+		"all of them in --members and " + node + " first, and start them (startOver=true in the Helm chart)"
 }
 
 // CheckAddress is for a node that the leader does not contact. A node that was started without --bind can call the

@@ -16,6 +16,7 @@ import (
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/replica"
 	"floe/cluster/internal/rpc"
+	"floe/cluster/internal/survivor"
 	"floe/cluster/logstore"
 	"floe/cluster/wake"
 	"floe/fsm"
@@ -51,6 +52,8 @@ type Hello struct {
 	Withdrawn uint64 `json:"withdrawn,omitempty"`
 	// Backup identifies the backup that a new node holds, or that the sender's cluster was bootstrapped from.
 	Backup string `json:"backup,omitempty"`
+	// Survivor is set if a recovery has kept the sender in its cluster.
+	Survivor *survivor.Report `json:"survivor,omitempty"`
 	// Kept dates the tokens and grants that the restore of a new node has kept.
 	Kept fsm.Recency `json:"kept,omitzero"`
 	// CannotStore is why the sender could not store a change now, or ""; see CanStore.
@@ -128,6 +131,8 @@ type Service struct {
 	StoredIndex func() (uint64, error)
 	// OnWithdrawal receives Hello.Withdrawn from the nodes of this cluster, unless that is 0.
 	OnWithdrawal func(cluster string, index uint64)
+	// OnSurvivor, if set, receives Hello.Survivor from the nodes of this cluster.
+	OnSurvivor func(cluster, from string, report *survivor.Report)
 	// LivenessChanged is fired by gossip when a node appears or disappears.
 	LivenessChanged wake.Broadcast
 
@@ -188,6 +193,9 @@ func (s *Service) learn(from Hello) {
 		s.reported.record(from.ID, from.Electorate)
 		if from.Withdrawn != 0 {
 			s.OnWithdrawal(ours, from.Withdrawn)
+		}
+		if s.OnSurvivor != nil {
+			s.OnSurvivor(ours, from.ID, from.Survivor)
 		}
 	}
 	s.Book.Told(from.Addresses)

@@ -17,11 +17,12 @@ import (
 
 	"floe/cluster/datadir"
 	"floe/cluster/internal/storage"
+	"floe/cluster/internal/survivor"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
 
-// pendingDir holds the node's next identity while a recovery is in progress.
+// pendingDir holds the node's next identity and its survivor.Record while a recovery is in progress.
 const pendingDir = "recovering"
 
 // Data is the content of a member's data directory, with the whole log applied.
@@ -132,6 +133,11 @@ func finishRecovery(dir string) error {
 	if err := logstore.WriteIdentity(dir, next); err != nil {
 		return err
 	}
+	if exists(filepath.Join(pending, survivor.File)) {
+		if _, err := datadir.Move(pending, dir, survivor.File); err != nil {
+			return err
+		}
+	}
 	// Remove the directory atomically, because an empty one would look like a recovery that has just begun.
 	gone := pending + ".tmp"
 	if err := os.RemoveAll(gone); err != nil {
@@ -143,41 +149,82 @@ func finishRecovery(dir string) error {
 	return errors.Join(logstore.SyncDir(dir), os.RemoveAll(gone))
 }
 
-// Recover backs up the directory and installs the next identity. If that identity is a member, the node keeps its state
+// Plan is what a recovery makes of a node.
+type Plan struct {
+	// Dir is the node's data directory. To start over, the Data is read from the copy that an earlier recovery has left there.
+	Dir     string
+	Next    logstore.Identity
+	Members []fsm.Member
+	// Record is stored in Dir, with Saved filled in.
+	Record survivor.Record
+}
+
+// Recover backs up the directory and installs the next identity. If that identity is a member, the node keeps this state
 // and becomes the only voter. Otherwise its Raft data is deleted, and it joins at its next start.
-func (r *Data) Recover(next logstore.Identity, members []fsm.Member, now time.Time) (saved string, err error) {
-	if saved, err = CopyState(r.dir, datadir.BeforeRecover, now); err != nil {
-		return "", fmt.Errorf("back up %s: %w; nothing was changed", r.dir, err)
+func (r *Data) Recover(p Plan, now time.Time) (saved string, err error) {
+	if saved, err = CopyState(p.Dir, datadir.BeforeRecover, now); err != nil {
+		return "", fmt.Errorf("back up %s: %w; nothing was changed", p.Dir, err)
 	}
-	pending := filepath.Join(r.dir, pendingDir)
+	startsOver := r.dir != p.Dir
+	p.Record.Saved = filepath.Base(saved)
+	if startsOver {
+		p.Record.Saved = filepath.Base(r.dir)
+	}
+
+	pending := filepath.Join(p.Dir, pendingDir)
 	if err := os.MkdirAll(pending, 0o700); err != nil {
 		return saved, err
 	}
-	if err := logstore.WriteIdentity(pending, next); err != nil {
+	if err := p.Record.Write(pending); err != nil {
 		return saved, err
 	}
-	if err := logstore.SyncDir(r.dir); err != nil {
+	if err := logstore.WriteIdentity(pending, p.Next); err != nil {
 		return saved, err
 	}
-	if next.State == logstore.Member {
-		if err := r.rewrite(next, members); err != nil {
+	if err := logstore.SyncDir(p.Dir); err != nil {
+		return saved, err
+	}
+
+	if p.Next.State != logstore.Member {
+		return saved, finishRecovery(p.Dir)
+	}
+	if startsOver {
+		if err := r.putBack(p.Dir); err != nil {
 			return saved, err
 		}
 	}
-	return saved, finishRecovery(r.dir)
+	if err := r.rewrite(p); err != nil {
+		return saved, err
+	}
+	return saved, finishRecovery(p.Dir)
+}
+
+// putBack replaces the Raft data in dir with a copy of the data that r was read from.
+func (r *Data) putBack(dir string) error {
+	if err := logstore.Wipe(dir); err != nil {
+		return err
+	}
+	if err := copyFile(filepath.Join(r.dir, datadir.Log), filepath.Join(dir, datadir.Log)); err != nil {
+		return err
+	}
+	all := func(string) bool { return true }
+	if err := copyDir(filepath.Join(r.dir, datadir.Snapshots), filepath.Join(dir, datadir.Snapshots), all); err != nil {
+		return err
+	}
+	return logstore.SyncDir(dir)
 }
 
 // rewrite replaces the log and all snapshots with one new snapshot, so that no old configuration can reappear.
-func (r *Data) rewrite(next logstore.Identity, members []fsm.Member) (err error) {
-	d, err := storage.Open(r.dir, r.log, logstore.Config{})
+func (r *Data) rewrite(p Plan) (err error) {
+	d, err := storage.Open(p.Dir, r.log, logstore.Config{})
 	if err != nil {
 		return err
 	}
 	defer func() { err = cmp.Or(err, d.Store.Close()) }()
-	if err := d.Store.SetOwner(next); err != nil {
+	if err := d.Store.SetOwner(p.Next); err != nil {
 		return err
 	}
-	if err := r.snapshot(d.Snaps, members); err != nil {
+	if err := r.snapshot(d.Snaps, p.Members); err != nil {
 		return err
 	}
 	if err := d.Snaps.DropOlder(); err != nil {

@@ -52,7 +52,7 @@ func TestSkipThenRecover(t *testing.T) {
 			t.Errorf("Read returned unexpected data: %+v", data)
 		}
 		next := logstore.Identity{ClusterID: "c#1-x", NodeID: "n1", Incarnation: "2", State: phase}
-		saved, err := data.Recover(next, []fsm.Member{{ID: "n1", Incarnation: 2}}, time.Now())
+		saved, err := data.Recover(Plan{Dir: dir, Next: next, Members: []fsm.Member{{ID: "n1", Incarnation: 2}}}, time.Now())
 		check(t, err, Check(dir))
 		_, err = Read(saved, member, log)
 		check(t, err)
@@ -125,7 +125,7 @@ func TestRecoveryLeavesOneSnapshotInWhichOnlyThisNodeVotes(t *testing.T) {
 	data := readableData(t)
 	next := logstore.Identity{ClusterID: "c#1-x", NodeID: "n1", Incarnation: "2", State: logstore.Member}
 	for range 2 { // the second recovery finds a snapshot and no log
-		saved, err := data.Recover(next, []fsm.Member{{ID: "n1", Incarnation: 2}, {ID: "n2"}}, noon)
+		saved, err := data.Recover(Plan{Dir: data.dir, Next: next, Members: []fsm.Member{{ID: "n1", Incarnation: 2}, {ID: "n2"}}}, noon)
 		check(t, err)
 		old, err := Read(saved, data.identity, data.log)
 		check(t, err)
@@ -154,7 +154,7 @@ func TestReadAcceptsTheLogOfAnotherIdentityOnlyIfThatIsPending(t *testing.T) {
 	data := readableData(t)
 	next := logstore.Identity{ClusterID: "c#1-x", NodeID: "n1", Incarnation: "2", State: logstore.Member}
 	pending := filepath.Join(data.dir, pendingDir)
-	check(t, data.rewrite(next, []fsm.Member{{ID: "n1", Incarnation: 2}}), os.Mkdir(pending, 0o700))
+	check(t, data.rewrite(Plan{Dir: data.dir, Next: next, Members: []fsm.Member{{ID: "n1", Incarnation: 2}}}), os.Mkdir(pending, 0o700))
 	for _, id := range []logstore.Identity{member, next} {
 		if _, err := Read(data.dir, member, data.log); !errors.As(err, new(*logstore.ForeignDataError)) {
 			t.Errorf("Read before %s is pending = %v, want a refusal", id.ClusterID, err)

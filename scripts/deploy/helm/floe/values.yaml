@@ -109,6 +109,10 @@ recover: ""
 survivors: ""
 # With recover: print what would be done, change nothing, and fail.
 preview: false
+# With recover: use the files from before the last recovery, to repeat it with the survivors in another order.
+startOver: false
+# With recover: let that pod join without its newer changes, if it refuses to start because it was ahead of the first survivor.
+discardNewer: false
 # For helm template only: the pod whose volume templates/restore.yaml restores a backup into.
 restore: ""
 # More flags for that restore, such as --take-over.

@@ -36,11 +36,14 @@ what may be lost and, after --yes or a confirmation, rewrites the membership to
 the listed nodes, which must include this one. List all survivors and run the same
 command on each. Only the data of the first is kept; the others are emptied and
 replicate from it. So list first the node whose last entry has the highest term,
-and then the highest index. The old files are kept beside the new ones. Nodes that
-are not listed cannot return with their old data: they idle, or exit if --join
-names a recovered node. The command first asks the old voters. It refuses while
-they have a leader, or one of them is paused or rejects the request. It warns of
-those that it cannot reach.
+and then the highest index. A survivor that was ahead of the first refuses to
+start. Then repeat the command on each, with that node first and --start-over, or
+give up its changes with --discard-newer.
+
+The old files are kept beside the new ones. Nodes that are not listed cannot
+return with their old data: they idle, or exit if --join names a recovered node.
+The command first asks the old voters. It refuses while they have a leader, or one
+of them is paused or rejects the request. It warns of those that it cannot reach.
 
 With --skip: permanently skip a log entry that no node can apply; floe status
 names it. Run this on every node before starting any of them.`,
@@ -48,6 +51,10 @@ names it. Run this on every node before starting any of them.`,
 				f.Var(flagvalue.Text(""), "data", "the node's data directory (required)")
 				f.Var(flagvalue.AddingUp(flagvalue.Text(""), ","), "members",
 					"surviving nodes with their peer addresses, `ID=HOST:PORT[,...]`; the data of the first is kept")
+				f.Bool("start-over", false, "with --members: use the files from before the last recovery, and lose the changes since")
+				flagvalue.MarkNotInherited(f, "start-over")
+				f.Bool("discard-newer", false, "let a survivor that was ahead of the first join, without its newer changes")
+				flagvalue.MarkNotInherited(f, "discard-newer")
 				f.Bool("yes", false, "do not ask for confirmation")
 				f.Bool("force", false, "recover although the cluster seems to run; its nodes then stop serving")
 				flagvalue.MarkNotInherited(f, "force")
@@ -66,17 +73,29 @@ func runRecover(ctx context.Context, s *command.Session, c *command.Call) error 
 	if err := c.NeedFlags("recover", "data"); err != nil {
 		return err
 	}
-	switch members, skip := c.Flags.Changed("members"), c.Flags.Changed("skip"); {
-	case members == skip:
+	lists, skips := c.Flags.Changed("members"), c.Flags.Changed("skip")
+	switch {
+	case c.Bool("start-over") && !lists:
+		return command.Usagef("--start-over needs --members")
+	case c.Bool("discard-newer") && (lists || skips):
+		return command.Usagef("--discard-newer takes neither --members nor --skip")
+	case c.Bool("discard-newer"):
+		return runDiscardNewer(s, c)
+	case lists == skips:
 		return command.Usagef("`recover' needs either --members or --skip")
-	case skip:
+	case skips:
 		return runSkip(s, c)
 	}
+
 	members, err := cluster.ParseMembers(c.Text("members"))
 	if err != nil {
 		return command.Usagef("--members: %v; nothing was changed", err)
 	}
-	r, err := cluster.OpenRecovery(c.Text("data"), members, nil)
+	open := cluster.OpenRecovery
+	if c.Bool("start-over") {
+		open = cluster.ReopenRecovery
+	}
+	r, err := open(c.Text("data"), members, nil)
 	if err != nil {
 		return fmt.Errorf("%w; nothing was changed", withStopHint(err))
 	}
@@ -173,6 +192,9 @@ type recoveryDone struct {
 // printRecovery prints the state of the data directory, what may be lost, and the new membership.
 func printRecovery(s *command.Session, r *cluster.Recovery) {
 	s.Linef("node      %s, data in %s", r.Node, r.Dir)
+	if r.From != "" {
+		s.Linef("from      %s; all changes since that earlier recovery are lost", r.From)
+	}
 	s.Linef("cluster   %s, voters %s", r.ClusterID, strings.Join(r.Voters, ", "))
 	made := ""
 	if r.LastTime != "" {
@@ -221,7 +243,7 @@ func printRecovery(s *command.Session, r *cluster.Recovery) {
 // printLoss prints which of this node's log entries are kept and which changes are lost.
 func printLoss(s *command.Session, r *cluster.Recovery) {
 	if !r.Counts() {
-		s.Linef("this node will be emptied, and a copy of its files kept; anything that %s does not have is lost",
+		s.Linef("this node will be emptied, and a copy of its files kept; it refuses to start if it was ahead of %s",
 			r.Members[0].ID)
 		return
 	}
@@ -231,6 +253,23 @@ func printLoss(s *command.Session, r *cluster.Recovery) {
 	}
 	s.Linef("changes that the others acknowledged after entry %d without this node are lost, "+
 		"and cannot be listed from here", r.Last)
+}
+
+func runDiscardNewer(s *command.Session, c *command.Call) error {
+	done, err := cluster.DiscardNewer(c.Text("data"), func(d cluster.Discarded) error {
+		return s.ObtainConsent(c, command.Preview{Show: func(s *command.Session) {
+			if s.JSON {
+				return
+			}
+			s.Linef("node %s had entries up to %d in term %d; the changes among them that %s lacks are lost",
+				d.Node, d.Last, d.Term, d.First)
+			s.Linef("tokens, certificates and grants that those changes withdrew stay valid, so withdraw them once more")
+		}})
+	})
+	if err != nil {
+		return withStopHint(err)
+	}
+	return s.Print(done, func() { s.Linef("start the node as usual; its former files stay in %s", done.Saved) })
 }
 
 // skipped is the JSON output of floe recover --skip.

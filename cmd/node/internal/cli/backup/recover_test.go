@@ -69,6 +69,21 @@ func TestRecoveryWarnsOfLostChangesUnreachableVotersAndRevivedAccess(t *testing.
 	wantOutput(t, 1, map[string]bool{unreachable: true, revoked: true, revived: true}, "recover", "--data", data, "--members", "n1=127.0.0.1:2")
 }
 
+func TestRecoveryStartsOverAndDiscardsOnlyOnTheCommandLine(t *testing.T) {
+	data, _ := stoppedNode(t)
+	alone := []string{"recover", "--data", data, "--members", "n1=" + closedAddress(t), "--yes", "--force"}
+	wantOutput(t, 0, nil, alone...)
+	runKeeping(t, data, 1, "starting over would lose its changes", append(alone, "--start-over")...)
+	runKeeping(t, data, 1, "nothing to discard", "recover", "--data", data, "--discard-newer", "--yes")
+	runKeeping(t, data, 2, "--start-over needs --members", "recover", "--data", data, "--start-over")
+	runKeeping(t, data, 2, "takes neither", append(alone, "--discard-newer")...)
+
+	inherited := map[string]string{"FLOE_START_OVER": "true", "FLOE_DISCARD_NEWER": "true"}
+	if code, _, errs := clitest.RunPatiently(t, inherited, alone...); code != 0 {
+		t.Errorf("with the flags in the environment: exit %d: %s", code, errs)
+	}
+}
+
 func TestRecoveryPreviewListsNonVotersApart(t *testing.T) {
 	members, err := cluster.ParseMembers("n1=a:1,h1=b:1,n2=c:1")
 	must(t, err)

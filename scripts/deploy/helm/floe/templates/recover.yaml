@@ -16,6 +16,13 @@
 {{- $members = append $members (printf "%s=%s.%s:7400" . . (include "floe.domain" $)) }}
 {{- end }}
 {{- $args := list "recover" (print "--members=" (join "," $members)) }}
+{{- if and $.Values.startOver $.Values.discardNewer }}
+{{- fail "set either startOver or discardNewer" }}
+{{- else if $.Values.startOver }}
+{{- $args = append $args "--start-over" }}
+{{- else if $.Values.discardNewer }}
+{{- $args = list "recover" "--discard-newer" }}
+{{- end }}
 {{- if not $.Values.preview }}
 {{- $args = append $args "--yes" }}
 {{- end }}
