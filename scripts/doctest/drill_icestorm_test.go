@@ -103,7 +103,11 @@ func drillReplaceIceBox(d *drill) {
 		d.restartService(runFloe)
 		d.check("migrate again without "+moveAway, iceStormStops)
 	}
+	backUp := d.open("migrate-from-icestorm.md#replace-icebox").quote("icestormdb --export") + " nightly.export --dbpath db"
+	d.retry("! " + backUp)
+	d.runFailing(backUp, "MDB_VERSION_MISMATCH")
 	goBack()
+	d.run(backUp)
 	d.addIceClients("UnderIceStorm")
 	migrateAgain("floe")
 	d.run("mv " + back.quote("data.mdb") + " earlier.mdb")

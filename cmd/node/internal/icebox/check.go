@@ -69,7 +69,7 @@ func (l *Launch) checkState(ctx context.Context) error {
 	}
 	entry := cmp.Or(l.service.DatabaseFrom, l.service.From)
 	l.service.DatabaseFrom.Mark(iceconfig.Honoured,
-		"floe's state is in %s; icestormdb does not see it, so use floe backup or floe export --icestorm", dir)
+		"floe's state is in %s; icestormdb fails while floe runs, so use floe backup or floe export --icestorm", dir)
 	record, err := iceimport.ReadRecord(dir)
 	if err != nil {
 		return err

@@ -27,7 +27,7 @@ func (in *instance) hooks() server.Hooks {
 			tracking.Go(func() { in.remover.run(ctx) })
 			tracking.Go(func() { in.remover.returnWhenListed(ctx, in.replicaNames()) })
 		}
-		in.importer.recordFirstTopic(ctx)
+		in.importer.retireDatabase(ctx)
 		tracking.Wait()
 	}
 	if in.service.Replica != nil {

@@ -131,8 +131,9 @@ func (i *importer) run(ctx context.Context) error {
 	return nil
 }
 
-// recordFirstTopic waits for the cluster's first topic, and then records that no database can be imported any more.
-func (i *importer) recordFirstTopic(ctx context.Context) {
+// retireDatabase waits for the cluster's first topic, and then records that no database can be imported any more. It keeps
+// other programs from reading the outdated one until ctx ends.
+func (i *importer) retireDatabase(ctx context.Context) {
 	if !wake.On(ctx, i.confirmed) {
 		return
 	}
@@ -145,6 +146,9 @@ func (i *importer) recordFirstTopic(ctx context.Context) {
 		i.Log.Warn("floe config check may not notice a change of IceStorm's database", "error", err)
 	}
 	i.supersede()
+	if err := i.source.Seal(ctx); err != nil {
+		i.Log.Warn("icestormdb can still export the state from before the migration; back up with floe backup", "error", err)
+	}
 }
 
 func (i *importer) supersede() {
