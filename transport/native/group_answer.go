@@ -122,13 +122,21 @@ func verdictOf(answer Msg) (v verdict, detail []byte) {
 // errorOf returns the text of the error that an answer reports, if it reports one.
 func errorOf(answer Msg) (text []byte, found bool) {
 	if answer.Header > 0 {
-		for name, value := range headersOf(answer.Data[:answer.Header]) {
-			if strings.EqualFold(name, headerServiceError) {
-				return []byte(value), true
-			}
+		if text, found := serviceErrorIn(answer.Data[:answer.Header]); found {
+			return text, true
 		}
 	}
 	return bytes.CutPrefix(answer.Data[answer.Header:], []byte("-ERR"))
+}
+
+// serviceErrorIn is not part of errorOf, where its loop would cost every answer an allocation.
+func serviceErrorIn(header []byte) (text []byte, found bool) {
+	for name, value := range headersOf(header) {
+		if strings.EqualFold(name, headerServiceError) {
+			return []byte(value), true
+		}
+	}
+	return nil, false
 }
 
 // errorDetail encodes the text of an error as one word, with tabs for its spaces.

@@ -244,7 +244,7 @@ func (s *groupSender) deliver(ev *delivery.Event, p *repeat, at target) {
 		return
 	}
 	if at.via == nil {
-		_ = r.giveWorker(at.worker, &m, bundle) // the reply subject is valid
+		_ = r.giveWorker(at.worker, &m, bundle, now) // the reply subject is valid
 		return
 	}
 	at.via.putCopy(bundle, now, r.burst)

@@ -254,7 +254,7 @@ func leastBusy(matches []*subscription, group []byte, skip func(*subscription) b
 
 // giveWorker gives m to a local member of r.group among r.matches, or else ends its attempt. It tries the chosen member, unless
 // that is nil, and then the least busy. bundle encodes m.
-func (r *router) giveWorker(chosen *subscription, m *Msg, bundle *delivery.Event) error {
+func (r *router) giveWorker(chosen *subscription, m *Msg, bundle *delivery.Event, now int64) error {
 	t, origin, ok := parseAnswerSubject(m.Reply)
 	if !ok {
 		return errFrame
@@ -262,7 +262,6 @@ func (r *router) giveWorker(chosen *subscription, m *Msg, bundle *delivery.Event
 	if !bytes.Equal(origin, r.origin) {
 		r.origin = bytes.Clone(origin)
 	}
-	now := r.native.budget.Now()
 	var refused []*subscription
 	skip := func(s *subscription) bool { return slices.Contains(refused, s) || s.client.mayDropCopies() }
 	for s := chosen; ; s = nil {
@@ -294,7 +293,7 @@ func (r *router) receiveEvent(m *Msg) error {
 	defer clear(r.matches)
 	bundle := envelope{subject: r.subject}.bundle([]Msg{*m})
 	defer r.release(bundle)
-	return r.giveWorker(nil, m, bundle)
+	return r.giveWorker(nil, m, bundle, r.native.budget.Now())
 }
 
 // Workers counts the members of a queue group that subscribe to a topic, on all nodes that this one hears from. It leaves
