@@ -6,7 +6,9 @@ package iceimport
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,10 +27,33 @@ type Source struct {
 
 // Read returns the contents of the service's database, or nil if it has none.
 func (s *Source) Read(ctx context.Context) (*icestorm.Contents, error) {
-	if _, err := os.Stat(s.file()); os.IsNotExist(err) {
+	if _, err := s.stat(); os.IsNotExist(err) {
 		return nil, nil
 	}
 	return ReadDatabase(ctx, s.Dir, s.Instance)
+}
+
+// stat describes the database file. One that has never been written counts as missing: icestormdb --export leaves such
+// a file where it finds none, so a forgotten backup job would otherwise look like a run of IceStorm.
+func (s *Source) stat() (fs.FileInfo, error) {
+	info, err := os.Stat(s.file())
+	if err == nil && isUnwritten(s.file(), info.Size()) {
+		return nil, fs.ErrNotExist
+	}
+	return info, err
+}
+
+// isUnwritten reports whether a file is as LMDB creates it: two meta pages that differ only in their page numbers.
+// Every transaction changes one of them, and adds pages.
+func isUnwritten(path string, size int64) bool {
+	const maxPage, pageHeader = 64 << 10, 16
+	if size > 2*maxPage {
+		return false
+	}
+	b, err := os.ReadFile(path)
+	page := len(b) / 2
+	return err == nil && page >= pageHeader+4 && binary.NativeEndian.Uint32(b[pageHeader:]) == lmdbMagic &&
+		bytes.Equal(b[pageHeader:page], b[page+pageHeader:])
 }
 
 // FreezeRemedy says how to convert a database of Ice 3.6 into the directory NEW.
@@ -60,7 +85,10 @@ func ReadDatabase(ctx context.Context, dir, instance string) (*icestorm.Contents
 	defer os.RemoveAll(temp)
 	file := filepath.Join(temp, "export")
 	out, err := exec.CommandContext(ctx, tool, "--export", file, "--dbpath", dir).CombinedOutput()
-	if err != nil {
+	if err != nil && bytes.Contains(out, []byte("MDB_VERSION_MISMATCH")) {
+		return nil, fmt.Errorf("icestormdb --dbpath %s: MDB_VERSION_MISMATCH; if floe runs in place of that IceStorm, use "+
+			"floe export --icestorm for the current state, or copy data.mdb to another directory for the one before the migration", dir)
+	} else if err != nil {
 		return nil, fmt.Errorf("icestormdb --dbpath %s: %w: %s", dir, err, bytes.TrimSpace(out))
 	}
 	b, err := os.ReadFile(file)

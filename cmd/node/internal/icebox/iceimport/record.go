@@ -75,10 +75,11 @@ func writeJSON(path string, value any) error {
 func (s *Source) file() string { return filepath.Join(s.Dir, "data.mdb") }
 
 func (s *Source) hashFile() (string, error) {
-	f, err := os.Open(s.file())
-	if errors.Is(err, fs.ErrNotExist) {
+	if _, err := s.stat(); errors.Is(err, fs.ErrNotExist) {
 		return "", nil
-	} else if err != nil {
+	}
+	f, err := os.Open(s.file())
+	if err != nil {
 		return "", err
 	}
 	defer f.Close()
@@ -157,7 +158,7 @@ func (s *Source) CompareTimes(dataDir string) (sinceImport bool, err error) {
 			times = append(times, info.ModTime())
 		}
 	}
-	database, missing := os.Stat(s.file())
+	database, missing := s.stat()
 	if missing != nil || len(times) == 0 {
 		return false, nil
 	}

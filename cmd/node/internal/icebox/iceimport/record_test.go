@@ -122,3 +122,30 @@ func TestLinkToTheMachinesNameIsLocalUnlessIce37WroteIt(t *testing.T) {
 		}
 	}
 }
+
+func TestFileThatAFailedExportLeavesIsNoDatabase(t *testing.T) {
+	needs.Tool(t, "icestormdb")
+	for _, replica := range []bool{false, true} {
+		s, data := &Source{Dir: t.TempDir(), Instance: "I", Replica: replica}, t.TempDir()
+		must(t, s.Confirm(t.Context(), data, "I", true))
+		file := filepath.Join(t.TempDir(), "export")
+		if exec.Command("icestormdb", "--export", file, "--dbpath", s.Dir).Run() == nil {
+			t.Fatal("exported a missing database")
+		}
+		_, err := os.Stat(s.file())
+		must(t, err)
+
+		must(t, s.Confirm(t.Context(), data, "I", true))
+		if contents, err := s.Read(t.Context()); contents != nil || err != nil {
+			t.Errorf("read %+v, %v", contents, err)
+		}
+
+		s.Dir = t.TempDir()
+		contents := icestorm.Contents{Instance: "I", Topics: []string{"a"}}
+		must(t, os.WriteFile(file, contents.Export(), 0o600))
+		must(t, exec.Command("icestormdb", "--import", file, "--dbpath", s.Dir).Run())
+		if s.Confirm(t.Context(), data, "I", true) == nil {
+			t.Error("a real database went unnoticed")
+		}
+	}
+}
