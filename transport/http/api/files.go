@@ -46,6 +46,8 @@ type ApplyFiles struct {
 	AllowEmpty bool `json:"allow_empty,omitempty"`
 	// AllowWidening permits Prune or an undo file to remove a grant although its principal gains access by that.
 	AllowWidening bool `json:"allow_widening,omitempty"`
+	// Takeover permits adding RMR listeners of which the cluster serves none yet, although another cluster may.
+	Takeover bool `json:"takeover,omitempty"`
 	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`
 	// IfPlan is the Plan of a dry run. The request fails if it would make other changes than that listed.

@@ -131,6 +131,8 @@ type Apply struct {
 	AllowEmpty bool `json:"allow_empty,omitempty"`
 	// AllowWidening permits Prune or an undo file to remove a grant although its principal gains access by that.
 	AllowWidening bool `json:"allow_widening,omitempty"`
+	// Takeover permits adding RMR listeners of which the cluster serves none yet, although another cluster may.
+	Takeover bool `json:"takeover,omitempty"`
 	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`
 }

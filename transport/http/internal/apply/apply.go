@@ -114,7 +114,7 @@ func (e Engine) plan(ctx context.Context, d *desired, req api.ApplyFiles) (*appl
 		return nil, err
 	}
 	p.out.NeedsUndoFile = req.Check && len(p.undoOps(p.permissions)) > 0
-	if err := p.report(e.Observer.Harm(ctx, p.all, p.after)); err != nil {
+	if err := p.report(e.Observer.Harm(ctx, p.all, p.after), d.listeners); err != nil {
 		return nil, err
 	}
 	return p, p.describe(ctx)

@@ -243,15 +243,17 @@ func (p *applyPlan) transition() plan.Transition {
 }
 
 // report adds the harm of the change to the response. It refuses access that widens because a prune or an undo file
-// removes a grant, or an undo file ends the default deny.
+// removes a grant, or an undo file ends the default deny. It also refuses a take-over of the listeners that the files name.
 // A dry run only notes the refusal, so that it can still show the diff.
-func (p *applyPlan) report(harm api.Plan) error {
+func (p *applyPlan) report(harm api.Plan, listeners map[string]bool) error {
 	p.out.Losses, p.out.AtRisk, p.out.Gains = harm.Losses, harm.AtRisk, harm.Gains
 	p.out.Warnings = append(p.out.Warnings, harm.Warnings[:min(len(harm.Warnings), maxWarnings)]...)
-	if p.req.AllowWidening {
-		return nil
+	if !p.req.AllowWidening {
+		p.out.Refusal = p.wideningRefusal(harm.Gains)
 	}
-	p.out.Refusal = p.wideningRefusal(harm.Gains)
+	if p.out.Refusal == "" && !p.req.Takeover {
+		p.out.Refusal = p.takeoverRefusal(listeners)
+	}
 	if p.out.Refusal == "" || p.req.Check {
 		return nil
 	}

@@ -162,6 +162,21 @@ func (p *applyPlan) listeners(desired map[string]bool) []fsm.Op {
 	return []fsm.Op{op}
 }
 
+// takeoverRefusal returns the refusal of listeners that may be another cluster's, or "". An export that is applied to a
+// staging cluster would otherwise replace the routes of production's applications. A cluster that already serves one of
+// the listeners is the one that the files are for.
+func (p *applyPlan) takeoverRefusal(desired map[string]bool) string {
+	isNamed := func(address string) bool { return desired[address] }
+	isServed := func(a fsm.App) bool { return slices.ContainsFunc(a.Control, isNamed) }
+	if len(desired) == 0 || p.all.Distribution.Standby ||
+		slices.ContainsFunc(p.all.Listeners, isNamed) || slices.ContainsFunc(p.all.Apps, isServed) {
+		return ""
+	}
+	return fmt.Sprintf("this cluster would send its routes to RMR applications that another cluster may serve: %.500s; "+
+		"nothing was changed. If they are for this cluster, add --take-over (over HTTP: takeover); for a copy, leave out the "+
+		"routes listeners commands, which an export has in rmr.txt", strings.Join(slices.Sorted(maps.Keys(desired)), ", "))
+}
+
 // relayLines returns the commands that recreate a relay setting. The default comes first, so that floe admin can run them too.
 func relayLines(r fsm.Relay) []string {
 	lines := []string{relayLine(r.All, nil)}

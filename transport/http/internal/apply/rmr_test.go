@@ -42,11 +42,42 @@ func (w *fixture) wantRMR(t *testing.T, want string) {
 func TestExportCarriesRelayAndListenersToANewCluster(t *testing.T) {
 	from, to := withRMR(t), newFixture(t)
 	from.wantRMR(t, twoOfEach)
-	to.ApplyFiles(t, api.ApplyFiles{Files: from.export(t)})
+	to.ApplyFiles(t, api.ApplyFiles{Files: from.export(t), Takeover: true})
 
 	v := to.group.View()
 	if !v.Distribution.Relay.Equal(fsm.Relay{Except: []int32{1, 2}}) || !slices.Equal(v.Listeners, []string{"a:4561", "b:1"}) {
 		t.Errorf("relay %+v, listeners %q", v.Distribution.Relay, v.Listeners)
+	}
+}
+
+func TestExportTakesOverNoListenersWithoutConsent(t *testing.T) {
+	export := api.ApplyFiles{Files: withRMR(t).export(t)}
+	staging := newFixture(t)
+	wantRefusal := func() {
+		t.Helper()
+		const want = "a:4561, b:1; nothing was changed. If they are for this cluster, add --take-over"
+		if got := staging.Send(t, "POST", "/v1/apply/files", export); got.Code != 400 || !strings.Contains(got.Body.String(), want) {
+			t.Errorf("%d %s", got.Code, got.Body)
+		}
+	}
+	wantRefusal()
+	staging.group.Must(fsm.ChangeListeners{Add: []string{"staged:1"}})
+	wantRefusal()
+	if got := staging.ApplyFiles(t, apitest.Checking(export)); !strings.Contains(got.Refusal, "--take-over") || len(got.Added) == 0 {
+		t.Errorf("the dry run: %+v", got)
+	}
+	staging.wantRMR(t, "routes relay off\nroutes listeners add staged:1\n")
+
+	for name, op := range map[string]fsm.Op{
+		"serves one of them": fsm.ChangeListeners{Add: []string{"b:1"}},
+		"sends no tables":    fsm.SetStandby{On: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newFixture(t)
+			w.group.Must(op)
+			w.ApplyFiles(t, export)
+			w.wantRMR(t, twoOfEach)
+		})
 	}
 }
 
@@ -217,6 +248,7 @@ func FuzzRMRScriptSurvivesAnExport(f *testing.F) {
 	f.Add(`routes listeners add h ::1 -x:1 '"q:2' "a\\" /b '*'`)
 	f.Fuzz(func(t *testing.T, text string) {
 		req := apitest.Files("f", "routes listeners none\n"+text)
+		req.Takeover = true
 		if _, err := floehttp.CheckFiles(req); err != nil {
 			return
 		}
@@ -226,7 +258,7 @@ func FuzzRMRScriptSurvivesAnExport(f *testing.F) {
 		}
 
 		rmr := slices.DeleteFunc(from.export(t), func(f api.File) bool { return f.Name != "rmr.txt" })
-		to.ApplyFiles(t, api.ApplyFiles{Files: rmr})
+		to.ApplyFiles(t, api.ApplyFiles{Files: rmr, Takeover: true})
 		settings := func(v *fsm.View) string { return fmt.Sprintf("%v %q", v.Distribution.Relay, v.Listeners) }
 		if got, want := settings(to.group.View()), settings(from.group.View()); got != want {
 			t.Errorf("got %s, want %s", got, want)

@@ -42,12 +42,13 @@ standard error what only a cluster can check.`,
 			f.Bool("allow-empty", false, "prune even if a file has no command")
 			f.Bool("allow-skipped", false, "prune even if a directory holds commands that are not applied")
 			command.AddWideningFlag(f, "let --prune or an undo file remove a grant even if its principal gains access by that")
+			f.Bool("take-over", false, "add RMR listeners of which this cluster serves none yet; they then get its routes")
 			f.Bool("check", false, "only validate the files; also works without a node")
 			command.AddPlanFlags(f)
 			f.Bool("exit-code", false, "with --diff, exit 1 if anything would change")
 			f.Bool("detailed-exit-code", false, "like --exit-code, but exit 7, which no error does")
 			f.Var(flagvalue.Text(""), "if-plan", "apply only the changes for which --diff printed this `ID`")
-			for _, name := range []string{"only", "match", "allow-empty", "allow-skipped", "exit-code", "detailed-exit-code"} {
+			for _, name := range []string{"only", "match", "allow-empty", "allow-skipped", "take-over", "exit-code", "detailed-exit-code"} {
 				flagvalue.MarkNotInherited(f, name)
 			}
 		},
@@ -145,7 +146,8 @@ func planApply(ctx context.Context, s *command.Session, c *command.Call, req *ap
 
 func applyRequest(c *command.Call) (api.ApplyFiles, error) {
 	req := api.ApplyFiles{Prune: c.Bool("prune"), Match: c.List("match"), AllowEmpty: c.Bool("allow-empty"),
-		Check: c.Bool("check") || c.Bool("diff"), IfPlan: c.Text("if-plan"), AllowWidening: c.AllowsWidening()}
+		Check: c.Bool("check") || c.Bool("diff"), IfPlan: c.Text("if-plan"), AllowWidening: c.AllowsWidening(),
+		Takeover: c.Bool("take-over")}
 	for _, kinds := range c.List("only") {
 		req.Only = append(req.Only, strings.Split(kinds, ",")...)
 	}
