@@ -7,7 +7,7 @@ type Phase int
 const (
 	Serving       Phase = iota // a member that has completed its start, with or without a quorum
 	Outside                    // in no cluster, and without a state
-	Checking                   // new, and about to bootstrap a cluster unless one has a voter at its address
+	Checking                   // new, and bootstraps a cluster unless one has a voter at its address
 	Joining                    // accepted by a cluster, and copying its state
 	Starting                   // a member that is catching up after its start
 	Bootstrapping              // a member of a new cluster that waits for its other voters

@@ -70,7 +70,7 @@ func (n *nodeStanding) Now() standing.Standing {
 		s.Phase, s.Cause = standing.Former, c.Ready()
 	case lacksState && state == logstore.New:
 		s.Phase, s.Cause = standing.Outside, c.Ready()
-	case state == logstore.New && stage == stageStarting:
+	case !lacksState && stage == stageStarting && state != logstore.Member && c.View().ClusterID == "":
 		s.Phase = standing.Checking
 	case lacksState, state != logstore.Member && stage != stageStarting:
 		s.Phase, s.Cause = standing.Joining, nil

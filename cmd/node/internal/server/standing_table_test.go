@@ -47,13 +47,18 @@ func (p *posing) View() *fsm.View {
 	if p.is(standing.Bootstrapping) {
 		return &fsm.View{ExpectedVoters: 3}
 	}
+	if p.is(standing.Checking) {
+		return &fsm.View{}
+	}
 	return p.Node.View()
 }
 
 func (p *posing) Identity() logstore.Identity {
 	switch {
-	case p.is(standing.Outside), p.is(standing.Checking):
+	case p.is(standing.Outside):
 		return logstore.Identity{State: logstore.New}
+	case p.is(standing.Checking): // it lasts until the bootstrap has made a state
+		return logstore.Identity{State: logstore.Joining}
 	case p.is(standing.Former):
 		return logstore.Identity{State: logstore.Removed}
 	}
