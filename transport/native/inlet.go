@@ -162,7 +162,7 @@ func (n *Native) notifyDestroyed() {
 	}
 }
 
-// runInlet opens the stream, and reopens it with backoff, until ctx is done.
+// runInlet opens the stream, and reopens it until ctx is done: at once if it had lasted, and otherwise with backoff.
 func (n *Native) runInlet(ctx context.Context, in *inlet) {
 	defer in.judging.Wait()
 	backoff := wake.Backoff{Min: minBackoff, Max: maxBackoff}
@@ -176,6 +176,7 @@ func (n *Native) runInlet(ctx context.Context, in *inlet) {
 		n.attempts.returnVia(func(via *outlet) bool { return via.node == in.node })
 		if time.Since(began) > maxBackoff {
 			backoff.Reset()
+			continue // events are lost until the next stream is open
 		}
 		wake.After(ctx, backoff.Next(), in.retry)
 	}
