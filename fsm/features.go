@@ -104,6 +104,7 @@ const (
 	//   - a restore that replaces the tokens and grants of a running cluster that is [Behind] the backup
 	//   - the optional fields WillBootstrap and Survivor in hellos; older nodes ignore them, so they are used before the
 	//     cluster has this version
+	//   - the peer call wire.vouch; older nodes refuse it, so it is used before the cluster has this version
 	Version12 = 12
 
 	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.

@@ -101,6 +101,13 @@ func drillRotateCertificates(d *drill) {
 	}
 	d.run("cp -r certs old-ca")
 	replaceCertificates("old-ca")
+	revoke := d.openSecurity("replace-a-stolen-node-key").with("certs", "old-ca")
+	revoke.run("cert revoke")
+	revoke.with("n2", "n1").run("cert revoke")
+	d.checkRevocationUnnoticed("revoke the old files")
+	replaceCertificates("old-ca")
+	d.runLines("floe cert revoke cert:n1 --yes\nfloe cert revoke cert:n2 --yes")
+	d.checkRevocationUnnoticed("revoke the nodes' names")
 
 	first.with("certs", "new-ca").run("cert ca")
 	trust("old-ca/ca.crt new-ca/ca.crt")
@@ -128,7 +135,7 @@ func drillStolenNodeKey(d *drill) {
 	d.awaitCertificate("10.0.0.2", "certs/n2.crt")
 	s.run("sleep", "cert revoke", "history", "token list", "access list", "members")
 	d.checkRefused(copied)
-	d.check("revoke the old certificate", crash) // the nodes close the connections that were made with it
+	d.checkRevocationUnnoticed("revoke the old certificate")
 	d.runFailing(withCopy, "is revoked")
 	d.runFailing(withCopy+" --addr 10.0.0.2:7480", "is revoked")
 	d.runFailing(s.command("floe topics"), s.quote("is revoked"))
@@ -136,6 +143,14 @@ func drillStolenNodeKey(d *drill) {
 	d.runFailing("floe topics --token-file extra.token", "unknown token")
 	d.openSecurity("rotate-gossip-encryption-keys").with("5a0c19e4", unusedKey, "81f3b6aa", unusedKey).follow()
 	d.check("remove what the key made", unnoticed)
+}
+
+// checkRevocationUnnoticed checks that neither the clients nor the status notice the revocation of a node's old certificate.
+func (d *drill) checkRevocationUnnoticed(step string) {
+	d.t.Helper()
+	d.letTrafficRun(3 * messagesPerSecond) // longer than a poll and the wait for a member
+	d.run("floe status > status.txt && ! grep -A9 problems: status.txt")
+	d.check(step, unnoticed)
 }
 
 // awaitCertificate waits until the node presents the certificate in a file to new NATS clients.

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"maps"
 	"net"
 	"net/netip"
 	"sync"
@@ -47,7 +46,7 @@ func (s *Source) checkRevoked(cert *x509.Certificate, abroad bool) error {
 	return nil
 }
 
-// openPeer is the certificate of an open connection. After the handshake, only [Source.Run] uses it.
+// openPeer is the certificate on which an open connection depends. After the handshake, only [Source.Run] uses it.
 type openPeer struct {
 	id    string
 	chain []*x509.Certificate
@@ -104,43 +103,78 @@ func (s *Source) watchPeer(c *Conn, h *bundle, state tls.ConnectionState, usage 
 	if !c.Abroad() {
 		s.rememberNode(h, p.chain)
 	}
+	s.setPeer(c, p)
+	return nil
+}
+
+func (s *Source) setPeer(c *Conn, p *openPeer) {
 	s.seenMu.Lock()
 	defer s.seenMu.Unlock()
 	s.peers[weak.Make(c)] = p // weak, because a user may close only the socket below c
-	return nil
+}
+
+// openPeers returns the connections that have been admitted. Their users may have closed some of them.
+func (s *Source) openPeers() map[*Conn]*openPeer {
+	s.seenMu.Lock()
+	defer s.seenMu.Unlock()
+	open := map[*Conn]*openPeer{}
+	for pointer, p := range s.peers {
+		if c := pointer.Value(); c != nil {
+			open[c] = p
+		} else {
+			delete(s.peers, pointer)
+		}
+	}
+	return open
+}
+
+func (s *Source) closePeer(c *Conn, p *openPeer) {
+	if c.NetConn().Close() == nil {
+		s.log.Warn("closed a peer's connection, whose certificate is no longer valid", "peer", c.RemoteAddr(), "certificate", p.id)
+	}
+	s.seenMu.Lock()
+	defer s.seenMu.Unlock()
+	delete(s.peers, weak.Make(c))
 }
 
 // closeLapsedPeers closes the connections whose certificates are revoked or have lost their CA, and those of other
 // clusters whose certificates have expired. A member's expiry closes nothing, because that would stop the cluster. Nor
 // does the loss of a CA if the member has moved to another, because that would lose the events in flight.
-func (s *Source) closeLapsedPeers(ctx context.Context) {
-	s.seenMu.Lock()
-	maps.DeleteFunc(s.peers, func(c weak.Pointer[Conn], _ *openPeer) bool { return c.Value() == nil })
-	peers := maps.Clone(s.peers)
-	s.seenMu.Unlock()
+//
+// A member's connection with a revoked certificate is suspended instead, and left to keepVouched. That runs in asking, so
+// that a silent member does not delay the next revocation.
+func (s *Source) closeLapsedPeers(ctx context.Context, asking *sync.WaitGroup) {
 	h := s.current.Load()
+	suspended := map[string]map[*Conn]*openPeer{} // by node
 	var all sync.WaitGroup
-	for pointer, p := range peers {
-		c := pointer.Value()
-		if c == nil {
+	for c, p := range s.openPeers() {
+		if c.suspension.Load() != nil {
 			continue
 		}
 		expired := c.Abroad() && time.Now().After(p.chain[0].NotAfter)
-		lapsed := expired || s.checkRevoked(p.chain[0], c.Abroad()) != nil
-		if !lapsed && p.under == h {
-			continue
+		revoked := s.checkRevoked(p.chain[0], c.Abroad()) != nil
+		node, _, canVouch := c.member()
+		switch {
+		case revoked && canVouch:
+			c.suspend()
+			if suspended[node] == nil {
+				suspended[node] = map[*Conn]*openPeer{}
+			}
+			suspended[node][c] = p
+		case revoked || expired:
+			s.closePeer(c, p)
+		case p.under != h:
+			p.under = h
+			all.Go(func() {
+				if !s.stillTrusts(ctx, c, p) {
+					s.closePeer(c, p)
+				}
+			})
 		}
-		all.Go(func() {
-			if p.under = h; !lapsed && s.stillTrusts(ctx, c, p) {
-				return
-			}
-			if c.NetConn().Close() == nil {
-				s.log.Warn("closed a peer's connection, whose certificate is no longer valid", "peer", c.RemoteAddr(), "certificate", p.id)
-			}
-			s.seenMu.Lock()
-			defer s.seenMu.Unlock()
-			delete(s.peers, pointer)
-		})
+	}
+
+	for node, conns := range suspended {
+		asking.Go(func() { s.keepVouched(ctx, node, conns) })
 	}
 	all.Wait()
 }
@@ -154,7 +188,8 @@ func (s *Source) stillTrusts(ctx context.Context, c *Conn, p *openPeer) bool {
 }
 
 // hasRenewed reports whether the peer of c is on the host of a member that presents a valid certificate for its id. The
-// certificates of IceSSL have no id, so the host alone counts.
+// certificates of IceSSL have no id, so the host alone counts. That is too weak for a revoked certificate, whose thief may
+// be on that host.
 func (s *Source) hasRenewed(ctx context.Context, c *Conn) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()

@@ -18,6 +18,9 @@ type Conn struct {
 	name    atomic.Pointer[Name]
 	foreign atomic.Bool
 	notices notices
+
+	binding    atomic.Pointer[binding]    // see bind
+	suspension atomic.Pointer[suspension] // nil while data may pass
 }
 
 // Abroad reports whether the peer belongs to another cluster. It is valid after the handshake.
@@ -45,13 +48,27 @@ func (c *Conn) RemoteAddr() net.Addr {
 
 // Read implements net.Conn. It adds an explanation to the error if the peer rejects this node's certificate.
 func (c *Conn) Read(b []byte) (int, error) {
+	c.bind()
 	n, err := c.readUnlessRevoked(b)
+	if err := c.awaitVouching(); err != nil { // after the read, which may have begun before the suspension
+		return 0, err
+	}
+
 	var op *net.OpError
 	isAlert := errors.As(err, &op) && op.Op == "remote error" // the type of a TLS alert is not exported
 	if isAlert && strings.Contains(op.Err.Error(), "certificate") {
 		err = fmt.Errorf("%s rejects this node's certificate: %w", c.Conn.RemoteAddr(), err)
 	}
 	return n, err
+}
+
+// Write implements net.Conn.
+func (c *Conn) Write(b []byte) (int, error) {
+	c.bind()
+	if err := c.awaitVouching(); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(b)
 }
 
 // Dialled wraps an outgoing connection to another node in TLS. It verifies the node id in the peer's certificate, not

@@ -46,6 +46,7 @@ type Source struct {
 	log     hclog.Logger
 	current atomic.Pointer[bundle]
 	view    atomic.Pointer[func() *fsm.View] // see UseState
+	port    atomic.Pointer[Port]             // see UsePort
 
 	node      *Source // see Follow
 	needsName bool
@@ -246,6 +247,8 @@ func (s *Source) expiryWarnings(now time.Time) (out []string) {
 func (s *Source) Run(ctx context.Context, again <-chan os.Signal) {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
+	var asking sync.WaitGroup
+	defer asking.Wait()
 	var logged []string
 	for {
 		warnings := s.expiryWarnings(time.Now())
@@ -255,7 +258,7 @@ func (s *Source) Run(ctx context.Context, again <-chan os.Signal) {
 			}
 		}
 		logged = warnings
-		s.closeLapsedPeers(ctx)
+		s.closeLapsedPeers(ctx, &asking)
 		select {
 		case <-ctx.Done():
 			return

@@ -71,6 +71,8 @@ type Options struct {
 	// from link connections, all other traffic between clusters is refused. A connection counts as cross-cluster if the
 	// value from WrapDialled or WrapAccepted has an Abroad() bool method that returns true after the handshake.
 	Abroad func(method string) bool
+	// Vouch, if set, responds to [Port.AskToVouch] in place of the port's handler. It must not block.
+	Vouch func(caller net.Addr, request []byte) (reply []byte)
 
 	// dial opens a TCP connection; tests replace it.
 	dial func(ctx context.Context, network, address string) (net.Conn, error)

@@ -174,6 +174,9 @@ func (s *serverConn) runHandler(ctx context.Context, m message) (body []byte, er
 		s.port.gate.Warn("call refused", "peer", s.nc.RemoteAddr(), "error", err)
 		return nil, err
 	}
+	if vouch := s.port.cfg.Vouch; vouch != nil && m.name == methodVouch {
+		return vouch(s.nc.RemoteAddr(), m.body), nil
+	}
 	return (*s.port.serving.Load())(ctx, s.nc.RemoteAddr(), m.name, m.body)
 }
 

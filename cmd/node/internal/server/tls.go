@@ -110,6 +110,7 @@ func (n *Node) watchRevocations() {
 	}
 	n.standing.certificate = own
 	own.UseState(n.cluster.View)
+	own.UsePort(n.port)
 	own.WatchRevocation(filepath.Join(n.options.DataDir, RevocationFile), n.standing.changed.Fire)
 }
 
@@ -148,7 +149,7 @@ func (n *Node) peerTLS() wire.Options {
 	if n.tls == nil || !n.options.encrypted("peer") {
 		return wire.Options{}
 	}
-	return wire.Options{WrapDialled: n.tls.Dialled, WrapAccepted: n.tls.Accepted, Abroad: federation.Asks}
+	return wire.Options{WrapDialled: n.tls.Dialled, WrapAccepted: n.tls.Accepted, Abroad: federation.Asks, Vouch: n.tls.Vouch}
 }
 
 // httpTLS returns the TLS settings of the HTTP listener, or nil for plaintext.
