@@ -58,24 +58,28 @@ func (c *conn) noteSubscribed(sub clients.Subscription) {
 	c.mu.Lock()
 	delete(c.refused, sub)
 	withheld := len(c.client.WithheldTopics(sub.Pattern, sub.Group)) > 0
+	told := c.toldWithheld[sub] // watchGroups may have seen the subscription first
 	if withheld {
 		c.toldWithheld[sub] = true
 	}
 	c.mu.Unlock()
 
-	if withheld {
+	if withheld && !told {
 		c.deny(c.workerDenial(sub), withheldNotice(sub))
 	}
 }
 
 // forgetRefused follows an UNSUB.
 func (c *conn) forgetRefused(id []byte) {
-	if len(c.refused) == 0 {
+	if len(c.refused) == 0 && c.mayPublish.Load() {
 		return
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if len(c.toldWithheld) > 0 {
+		c.announceWithheld() // forgets the subscriptions that have ended
+	}
 	maps.DeleteFunc(c.refused, func(_ clients.Subscription, refusedID string) bool { return refusedID == string(id) })
 }
 

@@ -104,6 +104,16 @@ func TestReportOfARefusedWorkerEndsWithItsCause(t *testing.T) {
 	}
 }
 
+func TestReaderIsToldAgainWhenItSubscribesAgain(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		reader := startWithRoles(t).withRole(fsm.RoleRead)
+		for range 2 {
+			reader.talk("SUB > w 1|PING|", noticeOfRole("> w")+"PONG|")
+			reader.talk("SUB > w 2|UNSUB 1|UNSUB 2|PING|", "PONG|")
+		}
+	})
+}
+
 func TestReaderKeepsPlainGroupsAndSubscriptions(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n := startWithRoles(t)
