@@ -31,7 +31,11 @@ func testRestore(_ *testing.T, n *namespace) {
 			n.mustFloe("floe-0", "create", "Mistake") // fails if it has survived the previous restore
 			id := n.awaitVoters(3)
 			page := n.page("Restore into the volumes")
-			page.run("export REVISION=", "delete statefulset", "kubectl attach")
+			if step == "restore into new volumes" {
+				n.refusedRestore("{--take-over}", "{--yes}", "add --take-over", "restoreArgs")
+				n.refusedRestore("--set restore=", "--set image.tag=old --set restore=", "unknown flag")
+			}
+			page.run("export REVISION=", "delete statefulset", "delete pod floe-restore", "kubectl attach")
 			n.ice.forget()
 			page.run("helm upgrade")
 			if n.awaitVoters(3) == id {
@@ -56,6 +60,20 @@ func testRestore(_ *testing.T, n *namespace) {
 			n.ice.check(t, step, 0)
 		}
 	})
+}
+
+// refusedRestore follows the manual with a mistake in place of a text, and checks the log of the failed pod.
+func (n *namespace) refusedRestore(text, mistake string, want ...string) {
+	n.t.Helper()
+	page := n.page("Restore into the volumes")
+	page.run("export REVISION=", "delete statefulset", "delete pod floe-restore")
+	loop := strings.NewReplacer(text, mistake, "--timeout=2m", "--timeout=20s").Replace(page.take("kubectl attach"))
+	page.take("helm upgrade")
+	_, _ = n.shell(page.exports + loop) // whether a command fails depends on how soon the pod does
+	n.must("wait", "--for=jsonpath={.status.phase}=Failed", "pod/floe-restore", "--timeout=1m")
+	for _, part := range want {
+		wantText(n.t, "the log of the restore", n.must("logs", "floe-restore"), part)
+	}
 }
 
 func iceAdmin(args ...string) []string {
