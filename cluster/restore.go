@@ -83,7 +83,10 @@ func OpenRestore(dir string) (*Restore, error) {
 		return nil, errors.Join(err, lock.Release())
 	}
 	r := &Restore{Files: recovery.StateFiles(dir), dir: dir, lock: lock}
-	r.Replaced, r.Unreadable = readState(dir)
+	r.Replaced, r.Unreadable = recovery.ReadInterrupted(dir)
+	if r.Replaced == nil {
+		r.Replaced, r.Unreadable = readState(dir)
+	}
 	return r, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"floe/cluster/atomicfile"
@@ -37,7 +38,7 @@ func StateFiles(dir string) (found []string) {
 // Restore makes dir the directory of a new node that holds a restored state. It returns the directory to which it has
 // moved old, a part of the [StateFiles], or "" if that is empty.
 //
-// Everything that needs space is written before the first file moves, and a move that fails is undone.
+// Everything that needs space is written before the first file of the state moves, and a move that fails is undone.
 func Restore(dir string, old []string, state *fsm.View, now time.Time) (saved string, err error) {
 	if err := CheckMovable(dir); err != nil {
 		return "", fmt.Errorf("%w; nothing was changed", err)
@@ -86,6 +87,13 @@ func (r *restoration) prepare(state *fsm.View) error {
 			return err
 		}
 	}
+	// A repeat of the restore starts from the new state, and keeps the keyring that it finds beside it.
+	if i := slices.Index(r.old, datadir.GossipKeys); i >= 0 {
+		r.old = slices.Concat(r.old[:i], r.old[i+1:])
+		if err := r.moved.move(r.dir, r.aside, datadir.GossipKeys); err != nil {
+			return err
+		}
+	}
 	return atomicfile.Replace(filepath.Join(r.dir, restoringFile), func(f *os.File) error { return state.WriteBackup(f) })
 }
 
@@ -123,7 +131,17 @@ func ReadRestored(dir string) (*fsm.View, error) {
 	if exists(filepath.Join(dir, restoringFile)) {
 		return nil, fmt.Errorf("data directory %s: a restore was interrupted; run floe restore again", dir)
 	}
-	f, err := os.Open(filepath.Join(dir, restoredFile))
+	return readStateFile(filepath.Join(dir, restoredFile))
+}
+
+// ReadInterrupted returns the state that an interrupted [Restore] was installing, or nil if there is none. That has what the
+// restore has kept of the old state, whose files may be half moved.
+func ReadInterrupted(dir string) (*fsm.View, error) {
+	return readStateFile(filepath.Join(dir, restoringFile))
+}
+
+func readStateFile(path string) (*fsm.View, error) {
+	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -141,3 +141,25 @@ func TestEachDifferenceInAccessCounts(t *testing.T) {
 		t.Error("a join token counts as access, although no backup has one")
 	}
 }
+
+func TestRepeatOfAnInterruptedRestoreKeepsWhatTheFirstKept(t *testing.T) {
+	var h accessHistory
+	data, file := t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	h.run(t, data, func(floe func(string) string) {
+		h.root = floe("token add root --role cluster")
+		floe("token add removed")
+		floe("backup " + file)
+		floe("token remove removed")
+	})
+	keys := filepath.Join(data, datadir.GossipKeys)
+	must(t, os.WriteFile(keys, []byte("rotated"), 0o600))
+	wantOutput(t, 0, nil, "restore", file, "--data", data, "--yes")
+	must(t, os.Rename(filepath.Join(data, "restored"), filepath.Join(data, "restoring"))) // undoes the last step
+
+	wantOutput(t, 0, nil, "restore", file, "--data", data, "--yes")
+	state, err := cluster.ReadState(data)
+	must(t, err)
+	if _, err := os.Stat(keys); err != nil || len(state.Tokens) != 1 {
+		t.Errorf("the tokens are %+v; the gossip keys: %v", state.Tokens, err)
+	}
+}
