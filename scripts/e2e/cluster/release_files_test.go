@@ -53,6 +53,9 @@ func TestReleaseExportApplies(t *testing.T) {
 		if _, ok := want["groups.txt"]; !ok { // below cluster version 10, an export had no such file
 			want["groups.txt"] = "group none\n"
 		}
+		if _, ok := want["rmr.txt"]; !ok { // nor this one below version 12
+			want["rmr.txt"] = "routes relay off\nroutes listeners none\n"
+		}
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("exported\n%s\nwant\n%s", got, want)
 		}
