@@ -209,6 +209,13 @@ func TestBacklogThatFillsTheSpoolIsReadAndReplayedWhole(t *testing.T) {
 		}
 		run.prune("s")
 		o := run.onlyOrphan(events)
+		run.g.subscribe("a", "other")
+		if err := run.Topic("a").PublishAndConfirm(t.Context(), numberedEvent(events, 1000)); err == nil {
+			t.Error("the spool has room")
+		}
+		if problems := strings.Join(run.Problems(), "\n"); !strings.Contains(problems, "floe failed discard") {
+			t.Errorf("the status lacks the remedy: %s", problems)
+		}
 
 		var text []byte
 		for last := false; !last; {
@@ -281,6 +288,52 @@ func TestBacklogsOfOneNameAreJoinedInOrderUnderANewID(t *testing.T) {
 		run.g.subscribe("a", "s")
 		run.replay(joined)
 		run.expect("a/s", 0, 5)
+	})
+}
+
+func TestJoinedBacklogsAreReadInPagesWithoutAGapOrARepeat(t *testing.T) {
+	withRecording(t, func(t *testing.T, run *durableRun) {
+		const each, backlogs = 300, 3
+		for i := range backlogs {
+			if i > 0 {
+				run.g.subscribe("a", "s")
+			}
+			run.store(i*each, (i+1)*each)
+			run.prune("s")
+			run.onlyOrphan((i + 1) * each)
+		}
+		run.startRecording(t.TempDir())
+		o := run.onlyOrphan(backlogs * each)
+
+		var text []byte
+		for last := false; !last; {
+			lines, end, err := run.ReadOrphan(t.Context(), o.ID, int64(len(text)), 50_000)
+			if err != nil {
+				t.Fatal(err)
+			}
+			text, last = append(text, lines...), end
+		}
+		lines := strings.Fields(string(text))
+		for n, line := range lines {
+			if line != fmt.Sprintf("%01000d", n) || len(lines) != o.Events {
+				t.Fatalf("line %d of %d is %s", n, len(lines), strings.TrimLeft(line, "0"))
+			}
+		}
+	})
+}
+
+func TestDestroyingATopicByNameDiscardsItsBacklogsButNotThoseSetAsideBefore(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.subscribe("a", "other")
+		run.acknowledged("a", 0, 3)
+		run.prune("s")
+		run.onlyOrphan(3)
+		run.g.Commit(fsm.DestroyTopic{Name: "a"})
+		time.Sleep(5 * time.Second)
+		run.cutPower()
+		if o := run.onlyOrphan(3); o.To.Identity.Name != "s" {
+			t.Errorf("kept the backlog of %+v", o.To)
+		}
 	})
 }
 

@@ -87,6 +87,18 @@ func TestRefusedEventStaysInTheBacklogUntilItIsWritten(t *testing.T) {
 	})
 }
 
+func TestExceptionSetsAConfirmedEventAsideAfterThePolicyHasEnded(t *testing.T) {
+	withRecording(t, func(t *testing.T, run *durableRun) {
+		run.store(0, 3)
+		run.g.dropPolicy()
+		time.Sleep(2 * policyCheck)
+		run.serve(2, always)
+		if got := run.failedNumbers(); !slices.Equal(got, []int{0, 1, 2}) {
+			t.Errorf("set aside %v", got)
+		}
+	})
+}
+
 func TestRefusedEventIsRepeatedIfItsFileCannotBeWritten(t *testing.T) {
 	withRecording(t, func(t *testing.T, run *durableRun) {
 		run.g.setPolicy(fsm.Policy{Durable: true, Keep: time.Minute})
