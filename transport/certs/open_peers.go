@@ -132,6 +132,10 @@ func (s *Source) closePeer(c *Conn, p *openPeer) {
 	if c.NetConn().Close() == nil {
 		s.log.Warn("closed a peer's connection, whose certificate is no longer valid", "peer", c.RemoteAddr(), "certificate", p.id)
 	}
+	s.forgetPeer(c)
+}
+
+func (s *Source) forgetPeer(c *Conn) {
 	s.seenMu.Lock()
 	defer s.seenMu.Unlock()
 	delete(s.peers, weak.Make(c))
@@ -141,21 +145,25 @@ func (s *Source) closePeer(c *Conn, p *openPeer) {
 // clusters whose certificates have expired. A member's expiry closes nothing, because that would stop the cluster. Nor
 // does the loss of a CA if the member has moved to another, because that would lose the events in flight.
 //
-// A member's connection with a revoked certificate is suspended instead, and left to keepVouched. That runs in asking, so
+// Another member's connection with a revoked certificate is suspended instead, and left to keepVouched. That runs in asking, so
 // that a silent member does not delay the next revocation.
 func (s *Source) closeLapsedPeers(ctx context.Context, asking *sync.WaitGroup) {
-	h := s.current.Load()
+	h, open := s.current.Load(), s.openPeers()
+	ends := sync.OnceValue(func() map[binding]int { return countEnds(open) })
 	suspended := map[string]map[*Conn]*openPeer{} // by node
 	var all sync.WaitGroup
-	for c, p := range s.openPeers() {
+	for c, p := range open {
 		if c.suspension.Load() != nil {
 			continue
 		}
 		expired := c.Abroad() && time.Now().After(p.chain[0].NotAfter)
 		revoked := s.checkRevoked(p.chain[0], c.Abroad()) != nil
-		node, _, canVouch := c.member()
+		node, b, isNode := c.member()
 		switch {
-		case revoked && canVouch:
+		case revoked && isNode && ends()[b] > 1: // the node has dialed itself, which deserves no warning
+			_ = c.NetConn().Close()
+			s.forgetPeer(c)
+		case revoked && isNode && node != h.name.Node:
 			c.suspend()
 			if suspended[node] == nil {
 				suspended[node] = map[*Conn]*openPeer{}

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 )
 
@@ -21,6 +22,7 @@ type Conn struct {
 
 	binding    atomic.Pointer[binding]    // see bind
 	suspension atomic.Pointer[suspension] // nil while data may pass
+	writing    sync.Mutex                 // keeps the records of one write together
 }
 
 // Abroad reports whether the peer belongs to another cluster. It is valid after the handshake.
@@ -62,13 +64,24 @@ func (c *Conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write implements net.Conn.
-func (c *Conn) Write(b []byte) (int, error) {
+// maxRecord is the most data that one TLS record holds.
+const maxRecord = 16 << 10
+
+// Write implements net.Conn. It writes in pieces of maxRecord, so that a suspension also stops a write that is under way.
+func (c *Conn) Write(b []byte) (written int, err error) {
 	c.bind()
-	if err := c.awaitVouching(); err != nil {
-		return 0, err
+	c.writing.Lock()
+	defer c.writing.Unlock()
+
+	for {
+		if err := c.awaitVouching(); err != nil {
+			return written, err
+		}
+		n, err := c.Conn.Write(b[written:min(len(b), written+maxRecord)])
+		if written += n; err != nil || written == len(b) {
+			return written, err
+		}
 	}
-	return c.Conn.Write(b)
 }
 
 // Dialled wraps an outgoing connection to another node in TLS. It verifies the node id in the peer's certificate, not

@@ -145,7 +145,7 @@ func (s *Source) keepVouched(ctx context.Context, node string, suspended map[*Co
 }
 
 // askToVouch returns the bindings that a member vouches for, and the certificate with which it does so. The handshake of
-// the call has verified that certificate, and that it is not revoked.
+// the call has verified that certificate, and it is still not revoked.
 func (s *Source) askToVouch(ctx context.Context, node string, request []byte) (map[binding]bool, []*x509.Certificate, error) {
 	port := s.port.Load()
 	member, isMember := s.state().Member(node)
@@ -164,5 +164,20 @@ func (s *Source) askToVouch(ctx context.Context, node string, request []byte) (m
 	if responder, _, ok := fresh.member(); !ok || responder != node {
 		return nil, nil, fmt.Errorf("another node has its address, %s", member.Address("peer"))
 	}
-	return parseBindings(reply), fresh.ConnectionState().PeerCertificates, nil
+	chain := fresh.ConnectionState().PeerCertificates
+	if err := s.checkRevoked(chain[0], false); err != nil {
+		return nil, nil, err
+	}
+	return parseBindings(reply), chain, nil
+}
+
+// countEnds returns how many of the connections have each binding. Two are the ends of a node's connection to itself.
+func countEnds(conns map[*Conn]*openPeer) map[binding]int {
+	ends := map[binding]int{}
+	for c := range conns {
+		if _, b, ok := c.member(); ok {
+			ends[b]++
+		}
+	}
+	return ends
 }

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"floe/fsm"
@@ -78,9 +79,11 @@ type siteNode struct {
 	asked atomic.Int32
 }
 
-func (s *site) start(id string) *siteNode {
+func (s *site) start(id string) *siteNode { return s.startWithLog(id, nil) }
+
+func (s *site) startWithLog(id string, log hclog.Logger) *siteNode {
 	n := &siteNode{site: s, files: s.ca.files(id, certs.Name{Node: id}, time.Hour)}
-	n.Source = must(certs.Open(n.files, nil))
+	n.Source = must(certs.Open(n.files, log))
 	n.UseState(s.view.Load)
 	n.port = servePeers(s.t, n.Source, func(caller net.Addr, request []byte) []byte {
 		n.asked.Add(1)
