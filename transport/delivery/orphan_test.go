@@ -302,6 +302,7 @@ func TestJoinedBacklogsAreReadInPagesWithoutAGapOrARepeat(t *testing.T) {
 			run.prune("s")
 			run.onlyOrphan((i + 1) * each)
 		}
+		time.Sleep(5 * time.Second) // for the manifest; an earlier one may list the last backlog apart
 		run.startRecording(t.TempDir())
 		o := run.onlyOrphan(backlogs * each)
 
