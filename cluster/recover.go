@@ -217,22 +217,32 @@ func (r *Recovery) checkEarlier() error {
 	if !earlier.Settled && r.identity.State == logstore.Joining {
 		return refused(CodeAlready, "%s is recovered already; start the node. %s", r.Dir, startOver)
 	}
-	for _, m := range r.Members {
-		if slices.Contains(earlier.Waiting, m.ID) {
-			return refused(CodeAlready, "%s is recovered already, and node %s has not joined since; run the same command "+
-				"there if it still lacks that, and start both. %s", r.Dir, m.ID, startOver)
-		}
+	if id := r.firstListed(earlier.Waiting); id != "" {
+		return refused(CodeAlready, "%s is recovered already, and node %s has not joined since; run the same command "+
+			"there if it still lacks that, and start both. %s", r.Dir, id, startOver)
 	}
 	return nil
 }
 
+// firstListed returns the first of Members that is among ids, or "".
+func (r *Recovery) firstListed(ids []string) string {
+	for _, m := range r.Members {
+		if slices.Contains(ids, m.ID) {
+			return m.ID
+		}
+	}
+	return ""
+}
+
 // selectSaved makes the recovery read the files from before an earlier one. That one may have succeeded long ago, so the
-// state of a former member, and of the member that is listed first, is never given up.
+// state of a former member, and of the member that is listed first, is not given up. The exception is a first member
+// that still waits for a listed survivor: if that one has started over, it can join only after this one has too.
 func (r *Recovery) selectSaved(earlier *survivor.Record) (err error) {
 	if lifecycle.StateOf(r.identity).Idle() {
 		return nil
 	}
-	if r.identity.State == logstore.Member && r.identity.NodeID == r.Members[0].ID {
+	waits := r.firstListed(earlier.Waiting) != "" && r.firstListed(earlier.Ahead) == ""
+	if r.identity.State == logstore.Member && r.identity.NodeID == r.Members[0].ID && !waits {
 		return refused(CodeAlready, "%s is recovered already, and is listed first, so starting over would lose its changes "+
 			"since then; start the node, or list first the survivor that refuses to start. To recover from a new loss, "+
 			"leave out --start-over", r.Dir)

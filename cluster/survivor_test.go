@@ -320,3 +320,35 @@ func TestCorruptRecordStopsOnlyASurvivorThatIsYetToJoin(t *testing.T) {
 		c.WaitReady()
 	})
 }
+
+// The operator sees at the second survivor that it is ahead, and lists it first there.
+func TestStartingOverUnitesSurvivorsThatEachWereListedFirst(t *testing.T) {
+	changesRaftAddress(t)
+	bubble(t, func(t *testing.T) {
+		c := unequalSurvivors(t)
+		stale, current := c.Nodes[0], c.Nodes[2]
+		list := memberList(current, stale)
+		recoverNode(t, stale, memberList(stale, current))
+		recoverNode(t, current, list)
+
+		for _, n := range []*clustertest.Node{stale, current} {
+			_, err := openRecovery(n.Config.DataDir, list)
+			wantErrorWith(t, err, "add --start-over on every survivor")
+			must(t, startOver(n, list))
+			wantErrorWith(t, startOver(n, list), "already")
+		}
+		startAll(stale, current)
+		c.WaitReady()
+		c.WaitVoters(2)
+		waitTopics(c, 2)
+	})
+}
+
+func TestStartingOverRefusesToKeepTheFirstBeforeASurvivorThatWasAhead(t *testing.T) {
+	changesRaftAddress(t)
+	bubble(t, func(t *testing.T) {
+		_, stale, current := recoverInWrongOrder(t)
+		stale.Stop()
+		wantErrorWith(t, startOver(stale, memberList(stale, current)), "list first the survivor that refuses to start")
+	})
+}
