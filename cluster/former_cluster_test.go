@@ -1,6 +1,8 @@
 package cluster_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -79,6 +81,52 @@ func TestEmptyFollowerStartsNoSecondCluster(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestEmptyNonVoterStartsNoSecondCluster(t *testing.T) {
+	for _, down := range []time.Duration{0, time.Second, 10 * time.Second, 75 * time.Second} {
+		t.Run(down.String(), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				c := clustertest.New(t, 3)
+				n := c.Add(func(cfg *cluster.Config) { cfg.NonVoter = true })
+				c.WaitReady()
+				time.Sleep(time.Minute) // the rounds of hellos become rare
+				n.Kill()
+				time.Sleep(down)
+				n.Config.NonVoter = false
+				startEmpty(t, n)
+				wantSecondClusterRefused(t, n)
+			})
+		})
+	}
+}
+
+func TestEmptyNodeThatAdvertisesAnotherNameStartsNoSecondCluster(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		n := c.Nodes[0]
+		n.Kill()
+		n.Advertise = "renamed:7400"
+		c.Network.SetName(n.Advertise, n.Address)
+		startEmpty(t, n)
+		wantSecondClusterRefused(t, n)
+	})
+}
+
+func TestRefusedNodeBootstrapsOnceTheNamedReportIsDeleted(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		n := c.Nodes[0]
+		n.Kill()
+		startEmpty(t, n)
+		report := filepath.Join(n.Config.DataDir, "former-cluster")
+		wantErrorWith(t, n.Err(), "delete the stored report, "+report)
+
+		c.Stop()
+		must(t, os.Remove(report))
+		n.Start()
+		c.Wait("the new cluster", n.Ready)
+	})
 }
 
 func TestRefusedEmptyNodeStaysRefusedUntilItJoins(t *testing.T) {

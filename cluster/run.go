@@ -198,7 +198,7 @@ func (n *Node) errNoRaft() error {
 		return fmt.Errorf("node %s is in no cluster yet; it is contacting %s, and floe status shows the progress",
 			n.ID(), strings.Join(n.cfg.Join, ", "))
 	case n.joiner.AwaitsFormerCluster():
-		return fmt.Errorf("node %s is in no cluster yet; it bootstraps one after %v, unless a cluster has a voter at its address",
+		return fmt.Errorf("node %s is in no cluster yet; it bootstraps one after %v, unless a cluster has a member at its address",
 			n.ID(), membership.FormerClusterWait)
 	case id.State == logstore.New:
 		return fmt.Errorf("node %s is in no cluster yet", n.ID())

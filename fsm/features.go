@@ -102,8 +102,8 @@ const (
 	//   - the end of the record of ended policies; the peer call backlog.outlasting tells of their backlogs instead
 	//   - the relay and the RMR listeners of a batch in the history
 	//   - a restore that replaces the tokens and grants of a running cluster that is [Behind] the backup
-	//   - the optional fields WillBootstrap and Survivor in hellos; older nodes ignore them, so they are used before the
-	//     cluster has this version
+	//   - the optional fields WillBootstrap, Expected and Survivor in hellos; older nodes ignore them, so they are used
+	//     before the cluster has this version
 	//   - the peer call wire.vouch; older nodes refuse it, so it is used before the cluster has this version
 	Version12 = 12
 

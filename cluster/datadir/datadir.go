@@ -49,7 +49,7 @@ type row struct {
 var table = []row{
 	{Log, ofRaft},
 	{Snapshots, ofRaft},
-	{"former-cluster", ofRaft}, // the cluster that has a voter at the address of this new node
+	{"former-cluster", ofRaft}, // the cluster that has a member at the address of this new node
 	{Spool, ofSpool},
 	{"witness.json", ofCluster},       // the other nodes' progress
 	{GossipKeys, ofCluster},           // the keyring, once it has changed

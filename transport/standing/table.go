@@ -7,7 +7,7 @@ type Phase int
 const (
 	Serving       Phase = iota // a member that has completed its start, with or without a quorum
 	Outside                    // in no cluster, and without a state
-	Checking                   // new, and bootstraps a cluster unless one has a voter at its address
+	Checking                   // new, and bootstraps a cluster unless one has a member at its address
 	Joining                    // accepted by a cluster, and copying its state
 	Starting                   // a member that is catching up after its start
 	Bootstrapping              // a member of a new cluster that waits for its other voters
@@ -73,7 +73,7 @@ var table = [...]struct {
 		decisions: decisions{Traffic: Wait, Inspection: Serve},
 	},
 	Checking: {
-		name: "checking", summary: "starting: checking that no cluster has a voter at this address",
+		name: "checking", summary: "starting: checking that no cluster has a member at this address",
 		why: "is still starting; use another node, or see floe status",
 		decisions: decisions{Connection: Wait, Routing: Wait, Traffic: Wait, Event: Wait, Stream: Wait,
 			LocalRead: Wait, Read: Wait, Change: Wait, Inspection: Serve},

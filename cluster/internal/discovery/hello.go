@@ -48,6 +48,8 @@ type Hello struct {
 	Bootstrapping bool `json:"bootstrapping,omitempty"`
 	// WillBootstrap is set by a new node that is about to bootstrap a cluster by itself. A join request waits for that.
 	WillBootstrap bool `json:"will_bootstrap,omitempty"`
+	// Expected is set in a request of Service.Probe. It is the id of the member that the sender expects at the address.
+	Expected string `json:"expected,omitempty"`
 	// Withdrawn is the index of the latest withdrawal of access that the sender has applied.
 	Withdrawn uint64 `json:"withdrawn,omitempty"`
 	// Backup identifies the backup that a new node holds, or that the sender's cluster was bootstrapped from.
@@ -230,9 +232,23 @@ func (s *Service) HelloTo(ctx context.Context, id string) (Hello, error) {
 
 // HelloAt sends a hello to an address and returns the response. Unlike HelloTo, it records nothing.
 func (s *Service) HelloAt(ctx context.Context, address string, timeout time.Duration) (Hello, error) {
+	return s.sendHello(ctx, address, s.Self(), timeout)
+}
+
+func (s *Service) sendHello(ctx context.Context, address string, request Hello, timeout time.Duration) (Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return rpc.Invoke[Hello](ctx, s.RPC.CallAddress, address, "cluster.hello", s.Self())
+	return rpc.Invoke[Hello](ctx, s.RPC.CallAddress, address, "cluster.hello", request)
+}
+
+// memberAt returns the id of another member whose best known address this is, or "".
+func (s *Service) memberAt(address string) string {
+	for _, id := range s.servers().IDs() {
+		if best, _ := s.Book.Pick(id); best == address && id != s.ID {
+			return id
+		}
+	}
+	return ""
 }
 
 // AddressOf returns the best known peer address of a node, which may be this one.
@@ -294,8 +310,10 @@ func (s *Service) probeSample(ctx context.Context, targets []string, perTarget i
 		if err != nil {
 			return []Probe{{Target: target, Address: target, Err: err}}
 		}
+		request := s.Self()
+		request.Expected = s.memberAt(target)
 		return rpc.Parallel(Sample(addresses, perTarget), func(address string) Probe {
-			reply, err := s.HelloAt(round, address, s.PollTimeout)
+			reply, err := s.sendHello(round, address, request, s.PollTimeout)
 			if err == nil {
 				s.learn(reply)
 			} else if round.Err() == nil {

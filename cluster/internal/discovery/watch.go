@@ -70,7 +70,7 @@ func (s *Service) Watch(ctx context.Context, w Watch) {
 			s.votersDownSince.Store(nil) // a node that has just joined may not know yet that its leader is a voter
 			backoff.Reset()
 			w.OnLeader()
-			if newMiss || w.leadsWithoutAVoter() {
+			if newMiss || w.leadsWithoutAMember() {
 				wake.After(ctx, MaxInterval, elected, liveness)
 			} else {
 				w.idle(ctx, elected, liveness)
@@ -85,8 +85,8 @@ func (s *Service) Watch(ctx context.Context, w Watch) {
 	}
 }
 
-// idle waits for IdleInterval, or one of the events. A leader stops waiting when it loses a voter, because gossip takes
-// longer to notice that than an empty node at the voter's address waits for a hello.
+// idle waits for IdleInterval, or one of the events. A leader stops waiting when it loses a member, because gossip takes
+// longer to notice that than an empty node at the member's address waits for a hello.
 func (w Watch) idle(ctx context.Context, elected, liveness <-chan struct{}) {
 	end := time.After(IdleInterval)
 	var check <-chan time.Time
@@ -96,7 +96,7 @@ func (w Watch) idle(ctx context.Context, elected, liveness <-chan struct{}) {
 	for {
 		select {
 		case <-check:
-			if !w.leadsWithoutAVoter() {
+			if !w.leadsWithoutAMember() {
 				continue
 			}
 		case <-end:
@@ -108,11 +108,11 @@ func (w Watch) idle(ctx context.Context, elected, liveness <-chan struct{}) {
 	}
 }
 
-// leadsWithoutAVoter reports whether this node leads and has lost contact with a voter. That voter may have been
-// recovered, which only a hello shows. Until then, this cluster acknowledges changes that it is going to lose. The voter
+// leadsWithoutAMember reports whether this node leads and has lost contact with a member. That member may have been
+// recovered, which only a hello shows. Until then, this cluster acknowledges changes that it is going to lose. The member
 // may also have lost its data, and be about to bootstrap a second cluster.
-func (w Watch) leadsWithoutAVoter() bool {
-	return w.Raft.Leads() && slices.ContainsFunc(w.Raft.Servers().Voters(), w.Raft.Gate.Lost)
+func (w Watch) leadsWithoutAMember() bool {
+	return w.Raft.Leads() && slices.ContainsFunc(w.Raft.Servers().IDs(), w.Raft.Gate.Lost)
 }
 
 // SearchTargets returns the addresses at which this node looks for its cluster: the voters, a few other members, and

@@ -21,7 +21,7 @@ import (
 // knows better, and keeps sending hellos to its address. So the node waits for those before it bootstraps. It never acts
 // on a later hello, because old nodes that return could then stop a restored cluster.
 
-// FormerClusterWait is how long a new node waits for a hello. A member that misses a voter sends one at least every
+// FormerClusterWait is how long a new node waits for a hello. A leader that misses a member sends one at least every
 // discovery.MaxInterval, plus the time that a round takes.
 const FormerClusterWait = discovery.MaxInterval + time.Second
 
@@ -32,24 +32,36 @@ const (
 	claimFormat = "%s %s %s %q\n"
 )
 
-// claim is a member's report that this node's address belongs to a voter of its cluster.
+// claim is a member's report that this node's address belongs to another member of its cluster.
 type claim struct {
-	cluster, voter string
-	// member and memberAddress identify the node that has reported it.
-	member, memberAddress string
+	cluster, expected string
+	// reporter and reporterAddress identify the node that has reported it.
+	reporter, reporterAddress string
 }
 
-// NoteHello records whether the sender of a hello expects a voter at this node's address.
+// NoteHello records whether the sender of a hello expects a member at this node's address.
 func (j *Joiner) NoteHello(from discovery.Hello) {
 	if from.State != logstore.Member || !j.AwaitsFormerCluster() {
 		return
 	}
+	if id := j.expectedBy(from); id != "" {
+		j.claim.CompareAndSwap(nil, &claim{from.Cluster, id, from.ID, from.Address})
+		j.Life.Changed.Fire()
+	}
+}
+
+// expectedBy returns the id of the member that the sender of a hello expects here, or "". Older releases only list the
+// addresses of the voters.
+func (j *Joiner) expectedBy(from discovery.Hello) string {
+	if from.Expected != "" {
+		return from.Expected
+	}
 	for id, address := range from.Addresses {
 		if address == j.Address && id != from.ID {
-			j.claim.CompareAndSwap(nil, &claim{from.Cluster, id, from.ID, from.Address})
-			j.Life.Changed.Fire()
+			return id
 		}
 	}
+	return ""
 }
 
 // AwaitsFormerCluster reports whether this new node will bootstrap, unless a cluster claims its address first.
@@ -57,7 +69,7 @@ func (j *Joiner) AwaitsFormerCluster() bool {
 	return j.CheckFormerCluster && j.Backup == "" && j.Life.Identity().State == logstore.New && j.WillBootstrap()
 }
 
-// beginAlone bootstraps a cluster of one, unless the node's address belongs to a voter of an existing cluster.
+// beginAlone bootstraps a cluster of one, unless the node's address belongs to a member of an existing cluster.
 func (j *Joiner) beginAlone(ctx context.Context) error {
 	if !j.AwaitsFormerCluster() {
 		return j.bootstrap()
@@ -66,7 +78,7 @@ func (j *Joiner) beginAlone(ctx context.Context) error {
 		return err
 	}
 
-	j.Log.Info("no data and no --join: checking that no cluster has a voter at this address", "address", j.Address,
+	j.Log.Info("no data and no --join: checking that no cluster has a member at this address", "address", j.Address,
 		"wait", FormerClusterWait)
 	waited := time.After(FormerClusterWait)
 	for {
@@ -88,16 +100,17 @@ func (j *Joiner) beginAlone(ctx context.Context) error {
 }
 
 func (j *Joiner) refusal(c *claim) error {
-	return fmt.Errorf("node %q, data directory %s: is empty, but node %s has reported that %s is the address of voter %s "+
-		"of cluster %s; no second cluster was started. If the data is elsewhere (another --data, an unmounted disk), start "+
-		"with that. If it is lost, run `floe remove %[5]s` on that cluster, or floe recover if it has no majority, and start "+
-		"with --join %[7]s%[8]s. For a new cluster at this address, remove %[5]s too or stop the old nodes, and start with "+
-		"a new data directory",
-		j.ID, j.Dir, c.member, j.Address, c.voter, c.cluster, shellescape.Quote(c.memberAddress), advice.AndJoinToken)
+	return fmt.Errorf("node %q, data directory %s: is empty, but node %s has reported that member %s of cluster %s belongs "+
+		"at this node's address; no second cluster was started. If the data is elsewhere (another --data, an unmounted disk), "+
+		"start with that. If it is lost, run `floe remove %[4]s` on that cluster, or floe recover if it has no majority, and "+
+		"start with --join %[6]s%[7]s. For a new cluster at this address, remove %[4]s too or stop the old nodes, and then "+
+		"delete the stored report, %[8]s, or start with a new data directory",
+		j.ID, j.Dir, c.reporter, c.expected, c.cluster, shellescape.Quote(c.reporterAddress), advice.AndJoinToken,
+		shellescape.Quote(filepath.Join(j.Dir, claimFile)))
 }
 
 func (j *Joiner) saveClaim(c *claim) error {
-	record := fmt.Appendf(nil, claimFormat, c.cluster, c.voter, c.member, c.memberAddress)
+	record := fmt.Appendf(nil, claimFormat, c.cluster, c.expected, c.reporter, c.reporterAddress)
 	return atomicfile.Write(filepath.Join(j.Dir, claimFile), record)
 }
 
@@ -113,7 +126,7 @@ func (j *Joiner) loadClaim() error {
 	}
 
 	var c claim
-	if _, err := fmt.Sscanf(string(text), claimFormat, &c.cluster, &c.voter, &c.member, &c.memberAddress); err != nil {
+	if _, err := fmt.Sscanf(string(text), claimFormat, &c.cluster, &c.expected, &c.reporter, &c.reporterAddress); err != nil {
 		return fmt.Errorf("read %s: %w; start with --join, or with a new data directory", path, err)
 	}
 	j.claim.Store(&c)

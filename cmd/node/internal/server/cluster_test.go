@@ -30,7 +30,7 @@ func TestOnlyANewNodeBeyondLoopbackWithoutAJoinListChecksForAFormerCluster(t *te
 			defer node.Close()
 
 			reason := node.cluster.Ready().Error()
-			if strings.Contains(reason, "unless a cluster has a voter at its address") != test.checks {
+			if strings.Contains(reason, "unless a cluster has a member at its address") != test.checks {
 				t.Errorf("not ready because %q; want the check: %t", reason, test.checks)
 			}
 		})
