@@ -14,6 +14,10 @@ import (
 func CopyState(dir string, kind datadir.Aside, now time.Time) (string, error) {
 	to := kind.Path(dir, now)
 	tmp := to + ".tmp"
+	if err := os.RemoveAll(tmp); err != nil { // left by an attempt that was interrupted in the same second
+		return "", err
+	}
+
 	err := copyDir(dir, tmp, datadir.Copy.Takes)
 	if err == nil {
 		err = os.Rename(tmp, to)
