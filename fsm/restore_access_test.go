@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"floe/fsm"
@@ -42,22 +43,23 @@ func TestRestoreTakesTheBackupsAccessUnlessTheTargetContinuesIt(t *testing.T) {
 		lineage fsm.Lineage
 		want    string
 	}{
-		"new":                              {foreign(), fsm.Behind, takes},
-		"older":                            {earlier, fsm.Behind, takes},
-		"equal":                            {backup, fsm.Continues, keeps},
-		"newer":                            {original(root, gone, dropGone, own), fsm.Continues, keeps},
-		"opened since":                     {original(root, gone, dropGone, dropRoot), fsm.Continues, keeps},
-		"another cluster":                  {foreign(own), fsm.Apart, refuses},
-		"another cluster with more tokens": {foreign(root, gone), fsm.Apart, refuses},
-		"another cluster with the same":    {foreign(root), fsm.Apart, takes},
-		"restored":                         {restore(backup, nil, true), fsm.Continues, keeps},
-		"restored over a newer state":      {restore(backup, original(root, gone, dropGone, own), false), fsm.Continues, keeps},
-		"restored without access":          {restore(backup, nil, false), fsm.Behind, takes},
-		"restored from an older backup":    {restore(earlier, nil, true), fsm.Behind, takes},
-		"successor":                        {successor(restore(backup, nil, true), own), fsm.Continues, keeps},
-		"successor that was opened":        {successor(restore(backup, nil, true), dropRoot), fsm.Continues, keeps},
-		"successor of an older backup":     {successor(restore(earlier, nil, true), own), fsm.Apart, refuses},
-		"successor with a rescue only":     {successor(restore(backup, nil, false), own), fsm.Apart, refuses},
+		"new":                               {foreign(), fsm.Behind, takes},
+		"older":                             {earlier, fsm.Behind, takes},
+		"equal":                             {backup, fsm.Continues, keeps},
+		"newer":                             {original(root, gone, dropGone, own), fsm.Continues, keeps},
+		"opened since":                      {original(root, gone, dropGone, dropRoot), fsm.Continues, keeps},
+		"another cluster":                   {foreign(own), fsm.Apart, refuses},
+		"another cluster with more tokens":  {foreign(root, gone), fsm.Apart, refuses},
+		"another cluster with the same":     {foreign(root), fsm.Apart, takes},
+		"another cluster with a grant more": {foreign(root, mayOnlySubscribe("cert:app", "a")), fsm.Apart, refuses},
+		"restored":                          {restore(backup, nil, true), fsm.Continues, keeps},
+		"restored over a newer state":       {restore(backup, original(root, gone, dropGone, own), false), fsm.Continues, keeps},
+		"restored without access":           {restore(backup, nil, false), fsm.Behind, takes},
+		"restored from an older backup":     {restore(earlier, nil, true), fsm.Behind, takes},
+		"successor":                         {successor(restore(backup, nil, true), own), fsm.Continues, keeps},
+		"successor that was opened":         {successor(restore(backup, nil, true), dropRoot), fsm.Continues, keeps},
+		"successor of an older backup":      {successor(restore(earlier, nil, true), own), fsm.Apart, refuses},
+		"successor with a rescue only":      {successor(restore(backup, nil, false), own), fsm.Apart, refuses},
 	} {
 		wantEqual(t, name+": lineage", c.target.LineageTo(backup), c.lineage)
 		q := fsm.AccessQuestion{Target: c.target, Backup: backup}
@@ -113,7 +115,7 @@ func TestRunningClusterThatIsBehindLosesItsOwnAccessFromVersion12(t *testing.T) 
 		n := changedAt(nodeAt(version), 0, root, gone)
 		n.must(t, join, mayOnlySubscribe("cert:gone", "a"))
 		_, err := fsm.AccessQuestion{Target: n.View(), Backup: newer.View(), Running: true}.Decide()
-		wantEqual(t, "refused", errors.Is(err, fsm.ErrTwoAccesses), !replaces)
+		wantEqual(t, "refused", errors.Is(err, fsm.ErrTwoAccesses) && strings.Contains(err.Error(), "restore with --data"), !replaces)
 
 		n.must(t, fsm.StageRestore{Data: snapshotOf(t, newer.State), Replace: true}, fsm.CommitRestore{Parts: 1, Access: true, Replace: true})
 		v := n.View()

@@ -48,6 +48,7 @@ func TestRestoreTakesTheAccessOfACompleteBackupUnlessTheTargetHasItsOwn(t *testi
 		var header []string
 		if c.hasOwn {
 			other.group.Must(fsm.SetToken{Token: fsm.Token{Name: "own", Role: fsm.RoleCluster, Hash: fsm.HashToken("own")}})
+			other.group.Must(fsm.CreateTopic{Name: "used"})
 			header = []string{"Authorization", "Bearer own"}
 		}
 		reply := other.Send(t, "POST", "/v1/restore"+c.query, file, header...)

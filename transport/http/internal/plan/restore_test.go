@@ -1,11 +1,13 @@
 package plan_test
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
 	"floe/fsm"
 	"floe/topics"
+	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
 )
 
@@ -50,6 +52,32 @@ func TestRestoreTakesOverWhatTheTargetDoesNotDialYet(t *testing.T) {
 		}
 		if got := (plan.Restore{Target: c.target, Backup: backup}).Takeover(after).Taken; !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestRestoreCountsWhatItTakesFromTheBackup(t *testing.T) {
+	root, app := addToken("root", fsm.RoleCluster), addToken("app", fsm.RoleRead)
+	older, backup := stateOf(t, root), stateOf(t, root, app)
+	backup.Index = older.Index + 1
+	unrelated := *stateOf(t, root, addToken("own", fsm.RoleRead))
+	unrelated.ClusterID = "another"
+	for name, c := range map[string]struct {
+		target *fsm.View
+		takes  bool
+		want   api.RestoredAccess
+	}{
+		"open copy": {stateOf(t), false, api.RestoredAccess{Skipped: []string{}, Open: true}},
+		"kept":      {&unrelated, false, api.RestoredAccess{Skipped: []string{}}},
+		"added":     {&unrelated, true, api.RestoredAccess{Taken: true, Tokens: 1, Skipped: []string{"token:root"}}},
+		"replaced":  {older, true, api.RestoredAccess{Taken: true, Tokens: 2, Skipped: []string{}}},
+	} {
+		after, err := backup.Restored(c.target, fsm.CommitRestore{Access: c.takes})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := (plan.Restore{Target: c.target, Backup: backup, TakesAccess: c.takes}).Access(after); !reflect.DeepEqual(*got, c.want) {
+			t.Errorf("%s: got %+v, want %+v", name, *got, c.want)
 		}
 	}
 }

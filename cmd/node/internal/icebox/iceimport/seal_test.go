@@ -29,6 +29,10 @@ func TestSealedDatabaseCannotBeExportedUntilTheSealEnds(t *testing.T) {
 		ctx, end := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- s.Seal(ctx) }()
+		poll.Until(t, "the lock file exists", func() bool { // or the export would create it
+			_, err := os.Stat(filepath.Join(s.Dir, lmdbLockFile))
+			return err == nil
+		})
 		poll.Until(t, "the export fails", func() bool {
 			_, err := s.Read(t.Context())
 			return err != nil && strings.Contains(err.Error(), "MDB_VERSION_MISMATCH")
