@@ -117,22 +117,68 @@ func (n *namespace) release(dead *machine) {
 	page.run("kubectl taint", "delete pod", "kubectl get pod")
 }
 
+// testWrongOrder recovers with a stale survivor first, and then takes each of the page's ways on.
+func testWrongOrder(_ *testing.T, n *namespace) {
+	n.install()
+	survivors, lost := []string{"floe-0", "floe-1"}, []string{"floe-2"}
+	for topic, correct := range map[string]func(*namespace){
+		"startOver": func(n *namespace) { n.recoverWith(survivors, lost, ",startOver=true", newestFirst) },
+		"discardNewer": func(n *namespace) {
+			page := n.recoveryPage([]string{"floe-1"}, nil, ",discardNewer=true")
+			page.run("delete statefulset")
+			page.take("delete pod")
+			n.must("delete", "pod", "floe-1")
+			page.run("export REVISION=")
+			page.take("preview=true")
+			page.take("export SURVIVORS=")
+			page.run("condition=complete", "delete pvc", "helm upgrade")
+		},
+	} {
+		n.step(topic, func(t *testing.T, n *namespace) {
+			n.awaitVoters(3)
+			n.cutOff("floe-0")
+			n.awaitCommand(t, "exec", "floe-1", "--", "floe", "ready")
+			n.mustFloe("floe-1", "create", topic, "--timeout=30s")
+			n.mustFloe("floe-1", "topics")                       // so that its log has the entry, whichever pod leads
+			n.mustFloe("floe-2", "settings", "stop-wait", "off") // unlike a lost pod, it would wait for floe-0
+			n.recoverWith(survivors, lost, "", func(string) []string { return survivors })
+			n.awaitLog("floe-1", topic+"=true")
+
+			correct(n)
+			n.awaitVoters(3)
+			if topics := n.mustFloe("floe-0", "topics"); strings.Contains(topics, topic) != (topic == "startOver") {
+				t.Errorf("the topics are:\n%s", topics)
+			}
+		})
+	}
+}
+
 // recoverFrom follows the page's recovery, and orders the survivors by their previews.
 func (n *namespace) recoverFrom(survivors, lost []string) {
 	n.t.Helper()
+	n.recoverWith(survivors, lost, "", newestFirst)
+}
+
+// recoveryPage opens the page's recovery after its first command. It appends values to each --set.
+func (n *namespace) recoveryPage(survivors, lost []string, values string) *manual {
 	page := n.page("Recover from a lost majority")
-	export := func(name string, pods []string) {
-		page.exports += fmt.Sprintf("%s=%q\n", name, strings.Join(pods, " "))
-	}
 	page.take("export LOST=")
-	export("LOST", lost)
-	export("SURVIVORS", survivors)
+	page.exports += fmt.Sprintf("LOST=%q SURVIVORS=%q\n", strings.Join(lost, " "), strings.Join(survivors, " "))
+	for i, command := range page.commands {
+		page.commands[i] = strings.Replace(command, "recover=$pod", "recover=$pod"+values, 1)
+	}
+	return page
+}
+
+func (n *namespace) recoverWith(survivors, lost []string, values string, order func(previews string) []string) {
+	n.t.Helper()
+	page := n.recoveryPage(survivors, lost, values)
 	previews := page.run("delete statefulset", "delete pod", "export REVISION=", "preview=true")
 	if strings.Count(previews, "\nlast ") != len(survivors) || strings.Contains(previews, "recovered;") {
 		n.t.Fatalf("want a preview for each of %q:\n%s", survivors, previews)
 	}
 	page.take("export SURVIVORS=")
-	export("SURVIVORS", newestFirst(previews))
+	page.exports += fmt.Sprintf("SURVIVORS=%q\n", strings.Join(order(previews), " "))
 	if logs := page.run("condition=complete"); strings.Count(logs, "recovered;") != len(survivors) {
 		n.t.Fatalf("want a recovery for each of %q:\n%s", survivors, logs)
 	}

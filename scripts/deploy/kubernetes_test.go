@@ -22,7 +22,7 @@ func TestKubernetes(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *namespace){
 		"faults": testFaults, "data": testData, "tls": testTLS, "old-release": testOldRelease, "ric": testRIC,
 		"restore": testRestore, "links": testLinks, "scale": testScale, "revisions": testRevisions,
-		"rendered": testRendered,
+		"rendered": testRendered, "wrong-order": testWrongOrder,
 	} {
 		all.Go(func() {
 			slots <- struct{}{}
@@ -344,7 +344,7 @@ func testOldRelease(_ *testing.T, n *namespace) {
 	n.startIce()
 	n.step("cut-off", func(_ *testing.T, n *namespace) {
 		n.cutOff("floe-0")
-		n.wantUpgradeRefused("helm upgrade floe scripts/deploy/helm/floe --reuse-values", "floe-0")
+		n.wantUpgradeRefused(n.page("Upgrade").take("helm upgrade"), "floe-0")
 		n.reconnect("floe-0")
 		n.awaitVoters(3)
 	})

@@ -1,6 +1,6 @@
 {{- /*
-Refuses an upgrade unless every pod has caught up with a leader. It runs if the image changes or the installed chart is
-0.1.0, because the running pods may then be unable to delay their stop. It also proves that the new image can be pulled.
+Refuses an upgrade unless every pod has caught up with a leader. It runs if the image changes, because the running pods
+may then be unable to delay their stop. It also proves that the new image can be pulled.
 */}}
 {{- $name := include "floe.name" . }}
 {{- $installed := dict }}
@@ -9,8 +9,7 @@ Refuses an upgrade unless every pod has caught up with a leader. It runs if the 
 {{- end }}
 {{- with $installed }}
 {{- $container := first .spec.template.spec.containers }}
-{{- $canWait := toJson $container.env | contains "FLOE_STOP_WAIT" }}
-{{- if and (ge (int .spec.replicas) 3) (or (not $canWait) (ne $container.image (include "floe.image" $))) }}
+{{- if and (ge (int .spec.replicas) 3) (ne $container.image (include "floe.image" $)) }}
 apiVersion: batch/v1
 kind: Job
 metadata:
