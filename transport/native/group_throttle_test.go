@@ -20,9 +20,7 @@ func TestEventsForOneBusyWorkerAreSentAboutOnce(t *testing.T) {
 
 				attempts := 0
 				for _, s := range c.nodes[0].allSenders() {
-					for _, load := range s.nodes.loads {
-						attempts += int(load.begun.Load())
-					}
+					attempts += s.attempts()
 				}
 				if crossed := int(c.sentBytes.Load() / size); attempts < total || max(attempts, crossed) > 2*total {
 					t.Errorf("%d events needed %d attempts, and the line has carried the bytes of %d", total, attempts, crossed)
@@ -31,6 +29,17 @@ func TestEventsForOneBusyWorkerAreSentAboutOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+// attempts counts those that the sender has begun. It waits until the sender is idle, and keeps it so meanwhile.
+func (s *groupSender) attempts() (count int) {
+	virtual.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, load := range s.nodes.loads {
+		count += int(load.begun.Load())
+	}
+	return count
 }
 
 // allSenders returns the senders that have run since their last new member.
@@ -49,7 +58,7 @@ func TestNewWorkerEndsAThrottleAtOnce(t *testing.T) {
 		total := 100
 		c.publish(0, "e", total)
 		time.Sleep(time.Minute)
-		if attempts := c.nodes[0].sender.Load().nodes.list[0].load.begun.Load(); attempts > int64(total)+20 {
+		if attempts := c.nodes[0].sender.Load().attempts(); attempts == 0 || attempts > total+20 {
 			t.Errorf("%d attempts for %d events that no member takes", attempts, total)
 		}
 

@@ -111,7 +111,8 @@ survivors: ""
 preview: false
 # With recover: use the files from before the last recovery, to repeat it with the survivors in another order.
 startOver: false
-# With recover: let that pod join without its newer changes, if it refuses to start because it was ahead of the first survivor.
+# With recover: let that pod join without its newer changes, if it refuses to start because it was ahead of the first
+# survivor.
 discardNewer: false
 # For helm template only: the pod whose volume templates/restore.yaml restores a backup into.
 restore: ""
