@@ -25,7 +25,8 @@ export function consequences(plan) {
     if (loss.connected) lines.push(`− ${plural(loss.connected, 'NATS or HTTP subscriber')} of ${topic}`);
     if (!d) continue;
     const events = plural(d.events, d.durable ? 'durable event' : 'queued event');
-    lines.push(`− backlog${d.set_aside ? ', set aside' : ''}: ${d.uncounted_nodes ? 'at least ' : ''}${events} of ${topic}`);
+    const backlog = d.set_aside ? 'backlog, set aside' : 'backlog';
+    lines.push(`− ${backlog}: ${d.uncounted_nodes ? 'at least ' : ''}${events} of ${topic}`);
   }
   return lines.concat((plan.warnings ?? []).map((text) => `Warning: ${plain(text)}`));
 }
