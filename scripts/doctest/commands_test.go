@@ -14,7 +14,7 @@ import (
 // thirdPartyFlags are the flags of etcd, icestormdb and icebox that the manual mentions.
 var thirdPartyFlags = map[string]bool{"data-dir": true, "endpoints": true, "initial-cluster": true, "force-new-cluster": true, "export": true, "daemon": true,
 	"pidfile": true, "noclose": true, "nochdir": true, "import": true, "dbhome": true, "wait": true, "no-hooks": true,
-	"force-conflicts": true, "grace-period": true, "set-json": true, "reuse-values": true}
+	"force-conflicts": true, "grace-period": true, "set": true, "set-json": true, "reuse-values": true}
 
 // scriptFlags returns the flags that appear in the shell scripts, or that the Go commands declare, under scripts/.
 func scriptFlags(t *testing.T) map[string]bool {

@@ -61,7 +61,10 @@ func (n *Node) makeDelivery() error {
 		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
 		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout,
 		StrictCost: o.IceService.Version.StrictCost,
-		Outlasting: func(ctx context.Context) map[uint64]topics.ID { return n.counter.OutlastingReceivers(ctx) },
+		Outlasting: func(ctx context.Context) map[uint64]topics.ID {
+			receivers, _ := n.counter.OutlastingReceivers(ctx)
+			return receivers
+		},
 	})
 	n.bridge.deliver, n.bridge.limit = n.hub.DeliverMessage, o.MessageSizeMax
 	livenessMethod.Serve(n.cluster, n.liveness)

@@ -78,9 +78,14 @@ func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.S
 	v := n.cluster.View()
 	survey := func(within time.Duration) delivery.Liveness { return n.surveySubscriber(ctx, topic, s, within) }
 	t := v.Graph.ByID(topic)
-	durable := t != nil && (v.MayHaveDurableEvents(t.Name, time.Now().UnixNano()) || n.counter.Outlasting(ctx)[topic])
+	durable := t != nil && v.MayHaveDurableEvents(t.Name, time.Now().UnixNano())
+	if t != nil && !durable { // a durable backlog can outlast its policy
+		outlasting, complete := n.counter.OutlastingReceivers(ctx)
+		// A silent node may hold one. That counts only for a new address, which is accepted only if the old one is dead.
+		durable = outlasting[s.Serial] != 0 || !complete && !sameProxy
+	}
 	if !durable {
-		l := survey(math.MaxInt64) // a durable backlog can outlast its policy
+		l := survey(math.MaxInt64)
 		hasRestarted := sameProxy && l.Failed
 		return l.Failing || hasRestarted
 	}

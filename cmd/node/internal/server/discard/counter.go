@@ -48,20 +48,21 @@ func (c *Counter) Serve() {
 	outlastingMethod.Serve(c.Peers, func(context.Context, peercall.None) map[uint64]topics.ID { return c.LocalOutlasting() })
 }
 
-// OutlastingReceivers implements delivery.Config.Outlasting.
-func (c *Counter) OutlastingReceivers(ctx context.Context) map[uint64]topics.ID {
-	all := map[uint64]topics.ID{}
-	replies, _ := outlastingMethod.Gather(ctx, c.Peers, append(c.Others(), c.Peers.ID()), peercall.None{})
+// OutlastingReceivers joins the results of delivery.Hub.Outlasting, and reports whether all nodes have responded.
+func (c *Counter) OutlastingReceivers(ctx context.Context) (all map[uint64]topics.ID, complete bool) {
+	all = map[uint64]topics.ID{}
+	replies, silent := outlastingMethod.Gather(ctx, c.Peers, append(c.Others(), c.Peers.ID()), peercall.None{})
 	for _, reply := range replies {
 		maps.Copy(all, reply)
 	}
-	return all
+	return all, len(silent) == 0
 }
 
 // Outlasting implements a part of http.Backlogs.
 func (c *Counter) Outlasting(ctx context.Context) map[topics.ID]bool {
 	all := map[topics.ID]bool{}
-	for _, id := range c.OutlastingReceivers(ctx) {
+	receivers, _ := c.OutlastingReceivers(ctx)
+	for _, id := range receivers {
 		all[id] = true
 	}
 	return all

@@ -89,6 +89,9 @@ func TestOutlastingListsTheTopicsOfTheNodesThatRespond(t *testing.T) {
 		LocalOutlasting: func() map[uint64]topics.ID { return map[uint64]topics.ID{8: 3, 9: 5} },
 	}
 	counter.Serve()
+	if receivers, complete := counter.OutlastingReceivers(t.Context()); len(receivers) != 2 || complete {
+		t.Errorf("got %v, and complete = %t although a node is down", receivers, complete)
+	}
 	if got := counter.Outlasting(t.Context()); !reflect.DeepEqual(got, map[topics.ID]bool{3: true, 5: true}) {
 		t.Errorf("got %v", got)
 	}
