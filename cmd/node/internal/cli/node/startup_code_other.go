@@ -1,0 +1,6 @@
+//go:build !linux
+
+package node
+
+// ReleaseStartupCode has an effect only on Linux.
+func ReleaseStartupCode() {}
