@@ -31,6 +31,9 @@ type job struct {
 
 // jobs lists a client's jobs, oldest first. It is safe for concurrent use.
 type jobs struct {
+	// adding keeps the list in the order of the client's queue. A job that is listed too early would time out in the buffer.
+	adding sync.Mutex
+
 	mu        sync.Mutex
 	list      []job
 	bytes     int         // of those
@@ -271,17 +274,29 @@ func (r *router) giveWorker(chosen *subscription, m *Msg, bundle *delivery.Event
 		if s == nil {
 			break
 		}
-		if s.client.addJob(job{token: t, origin: r.origin, worker: s.worker(), size: len(m.Data), since: now, began: now}) {
-			s.client.queue.endLimits() // the group's window limits its events, and its sender would not learn of a drop
-			if s.client.put(s, r, []Msg{*m}, packing{bundle: bundle, isCopy: true}, now) > 0 {
-				return nil
-			}
-			s.client.jobs.cancel(t)
+		if r.giveJob(s, job{token: t, origin: r.origin, worker: s.worker(), size: len(m.Data), since: now, began: now}, m, bundle) {
+			return nil
 		}
 		refused = append(refused, s)
 	}
 	r.native.answer(origin, t, verdictUnsent, []byte(detailUnsent), nil)
 	return nil
+}
+
+// giveJob lists a job and queues its message, and reports whether the member has taken it.
+func (r *router) giveJob(s *subscription, j job, m *Msg, bundle *delivery.Event) bool {
+	c := s.client
+	c.jobs.adding.Lock()
+	defer c.jobs.adding.Unlock()
+	if !c.addJob(j) {
+		return false
+	}
+	c.queue.endLimits() // the group's window limits its events, and its sender would not learn of a drop
+	if c.put(s, r, []Msg{*m}, packing{bundle: bundle, isCopy: true}, j.since) > 0 {
+		return true
+	}
+	c.jobs.cancel(j.token)
+	return false
 }
 
 // receiveEvent handles one message of a bundle with hopsEvent.
