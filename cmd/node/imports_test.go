@@ -15,7 +15,7 @@ import (
 const (
 	state = " fsm topics/... routing/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
-	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/atomicfile cluster/finding cluster/wake cluster/presence transport/clients transport/resolve transport/standing "
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/atomicfile cluster/finding cluster/wake cluster/presence transport/clients transport/resolve transport/standing transport/slice/... "
 )
 
 // allowed lists the packages of this module that product code may import. A package
@@ -47,6 +47,7 @@ var allowed = map[string]string{
 	"transport/rmr/probe":    state + "cluster/wake cluster/presence transport/resolve transport/rmr/internal/...",
 	"transport/rmr/proto":    "",
 	"transport/routeload":    state,
+	"transport/slice":        "topics/subject transport/ice/proto transport/textfile",
 	"transport/socket":       "transport/internal/...",
 	"transport/standing":     "cluster/wake",
 	"transport/trace":        "cluster/wake",

@@ -15,9 +15,9 @@ import (
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/flagvalue"
-	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
+	"floe/transport/textfile"
 )
 
 func shellCommands() []*command.Spec {

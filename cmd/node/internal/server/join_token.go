@@ -13,7 +13,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/logstore"
 	"floe/cluster/wake"
-	"floe/cmd/node/internal/textfile"
+	"floe/transport/textfile"
 )
 
 // watchJoinToken reads this node's file in --join-token-dir every second while the node is not a member, and uses its

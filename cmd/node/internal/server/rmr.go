@@ -10,7 +10,6 @@ import (
 
 	"floe/cluster"
 	"floe/cmd/node/internal/server/filesync"
-	"floe/cmd/node/internal/textfile"
 	"floe/routing"
 	"floe/transport/http/api"
 	"floe/transport/nbi"
@@ -19,6 +18,7 @@ import (
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
 	"floe/transport/standing"
+	"floe/transport/textfile"
 )
 
 // RMRConfig configures the route manager and the message relay.

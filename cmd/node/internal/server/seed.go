@@ -12,10 +12,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/wake"
-	"floe/cmd/node/internal/textfile"
 	"floe/fsm"
 	"floe/routing"
 	"floe/transport/routeload"
+	"floe/transport/textfile"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"floe/cmd/node/internal/slice"
 	"floe/transport/http/api"
 	"floe/transport/native"
+	"floe/transport/slice"
 )
 
 // describer is the type of http.Config.Describe.

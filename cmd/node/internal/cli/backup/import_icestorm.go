@@ -14,12 +14,12 @@ import (
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/icebox"
 	"floe/cmd/node/internal/icebox/iceimport"
-	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	"floe/transport/ice/client"
 	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/icestorm"
 	"floe/transport/ice/proto"
+	"floe/transport/textfile"
 )
 
 // iceReplyLimit is the size limit of a reply from a running IceStorm, in bytes.

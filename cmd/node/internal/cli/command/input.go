@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"floe/cmd/node/internal/cli/console"
-	"floe/cmd/node/internal/textfile"
+	"floe/transport/textfile"
 )
 
 // PayloadLimit is the size limit of a payload read from stdin, in bytes.

@@ -11,10 +11,10 @@ import (
 
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/flagvalue"
-	"floe/cmd/node/internal/textfile"
 	"floe/transport/certs"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
+	"floe/transport/textfile"
 )
 
 // Session is the environment of a running command: its streams, its HTTP client and its output format.

@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"floe/cmd/node/internal/cli/command"
-	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
+	"floe/transport/textfile"
 )
 
 // publishLines publishes each line of stdin as an event. All fields but the payload come from template.

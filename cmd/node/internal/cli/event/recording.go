@@ -14,9 +14,9 @@ import (
 	"unicode/utf8"
 
 	"floe/cmd/node/internal/server"
-	"floe/cmd/node/internal/slice"
 	"floe/transport/http/api"
 	"floe/transport/http/eventjson"
+	"floe/transport/slice"
 )
 
 // maxSources limits the topics that a recording remembers. Beyond it, every copy is assumed to have its original.

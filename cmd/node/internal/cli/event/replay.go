@@ -13,9 +13,9 @@ import (
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/flagvalue"
-	"floe/cmd/node/internal/slice"
-	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
+	"floe/transport/slice"
+	"floe/transport/textfile"
 )
 
 const (

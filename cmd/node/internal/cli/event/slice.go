@@ -9,8 +9,8 @@ import (
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/flagvalue"
-	"floe/cmd/node/internal/slice"
 	"floe/transport/http/api"
+	"floe/transport/slice"
 )
 
 // sliceFlags are not inherited, because a node's own setting must not change what floe pub makes of its data.

@@ -15,10 +15,10 @@ import (
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/server"
-	"floe/cmd/node/internal/slice"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 	"floe/transport/native"
+	"floe/transport/slice"
 )
 
 func runSub(ctx context.Context, s *command.Session, c *command.Call) error {

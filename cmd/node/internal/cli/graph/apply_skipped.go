@@ -10,9 +10,9 @@ import (
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
-	"floe/cmd/node/internal/textfile"
 	"floe/transport/http"
 	"floe/transport/http/api"
+	"floe/transport/textfile"
 )
 
 var (

@@ -13,9 +13,9 @@ import (
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/security"
-	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
+	"floe/transport/textfile"
 )
 
 const configCheckHelp = `Check a configuration without starting a node. The exit code is 1 if floe would not

@@ -17,8 +17,8 @@ import (
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/flagvalue"
-	"floe/cmd/node/internal/textfile"
 	"floe/routing"
+	"floe/transport/textfile"
 )
 
 // envAliases maps flags to an additional environment variable that sets them.

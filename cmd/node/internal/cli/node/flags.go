@@ -14,8 +14,8 @@ import (
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/cli/security"
 	"floe/cmd/node/internal/server"
-	"floe/cmd/node/internal/textfile"
 	iceconfig "floe/transport/ice/config"
+	"floe/transport/textfile"
 )
 
 // setting is one flag of floe start.

@@ -16,10 +16,10 @@ import (
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/icebox"
 	"floe/cmd/node/internal/server"
-	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
 	"floe/transport/resolve"
+	"floe/transport/textfile"
 )
 
 // IceBoxArgs rewrites an icebox command line to floe start --icebox, and Ice property arguments to --ice-property.

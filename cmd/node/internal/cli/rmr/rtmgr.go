@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"floe/cmd/node/internal/cli/command"
-	"floe/cmd/node/internal/textfile"
 	"floe/transport/resolve"
+	"floe/transport/textfile"
 )
 
 // ReadRtmgr returns the contents of a file or, for a URL, the getdebuginfo response of a running rtmgr.

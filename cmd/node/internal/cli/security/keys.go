@@ -9,8 +9,8 @@ import (
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
-	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
+	"floe/transport/textfile"
 )
 
 // KeyCommands returns floe keys and its subcommands.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"floe/cmd/node/internal/textfile"
 	"floe/fsm"
 	"floe/routing"
 	"floe/transport/routeload"
+	"floe/transport/textfile"
 )
 
 const (

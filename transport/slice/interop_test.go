@@ -41,7 +41,7 @@ func TestRandomValuesAgreeWithIceForPython(t *testing.T) {
 		rounds = 500
 	}
 	defs := mustLoad(t, "testdata/Values.ice")
-	python := exec.CommandContext(t.Context(), peers.PythonWithIce(t), "../../../../scripts/peers/py/values.py",
+	python := exec.CommandContext(t.Context(), peers.PythonWithIce(t), "../../scripts/peers/py/values.py",
 		"testdata/Values.ice", "1", fmt.Sprint(rounds))
 	var stderr strings.Builder
 	python.Stderr = &stderr

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"floe/cmd/node/internal/textfile"
+	"floe/transport/textfile"
 )
 
 // sources finds and scans files.
