@@ -138,6 +138,9 @@ func (d *decoder) read(t *definition) any {
 		}
 		return b == 1
 	case kindInteger:
+		if t.size == 8 {
+			return long(d.in.Int64())
+		}
 		return d.integer(t.size)
 	case kindFloat:
 		if t.size == 4 {

@@ -241,6 +241,9 @@ func (e *encoder) integer(t *definition, v any) {
 		low, high = 0, math.MaxUint8
 	}
 	number, _ := v.(json.Number)
+	if text, ok := v.(string); ok && t.size == 8 {
+		number = json.Number(text)
+	}
 	n, err := number.Int64()
 	if err != nil || n < low || n > high {
 		e.unexpected(v, fmt.Sprintf("an integer from %d to %d", low, high))

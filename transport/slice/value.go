@@ -14,6 +14,7 @@ import (
 // these types.
 type (
 	enumerator string
+	long       int64
 	// record holds parameters, the members of a struct, or the fields of a JSON object.
 	record []field
 	// dictionary has scalar keys. A dictionary with other keys is a []any of records with a key and a value.
@@ -70,8 +71,10 @@ func (p path) fail(format string, args ...any) {
 type printer struct {
 	path
 	json bool
-	out  []byte
-	ids  map[*instance]int // of the shared instances printed so far
+	// quoteLongs writes each long as a string.
+	quoteLongs bool
+	out        []byte
+	ids        map[*instance]int // of the shared instances printed so far
 }
 
 // either appends the first string to JSON, or the second to text.
@@ -118,6 +121,12 @@ func (p *printer) value(at step, v any) {
 		p.out = strconv.AppendBool(p.out, v)
 	case int64:
 		p.out = strconv.AppendInt(p.out, v, 10)
+	case long:
+		if p.quoteLongs {
+			p.word(strconv.FormatInt(int64(v), 10))
+		} else {
+			p.out = strconv.AppendInt(p.out, int64(v), 10)
+		}
 	case float32:
 		p.float(float64(v), 32)
 	case float64:
