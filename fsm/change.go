@@ -33,6 +33,7 @@ type Change struct {
 	Routes        []RouteChange        `codec:"cr,omitempty"`
 	MEIDs         []MEIDChange         `codec:"cm,omitempty"`
 	Servers       []ServerChange       `codec:"cv,omitempty"`
+	Slice         *SliceChange         `codec:"sl,omitempty"`
 	// Cut is true if the change was too large to record completely, so the lists above are truncated. NRoutes and
 	// NMEIDs are the total numbers of route keys and MEIDs that it touched, and may count some twice.
 	Cut     bool `codec:"c,omitempty"`
@@ -121,9 +122,9 @@ func (k Kind) RemovesByName() bool {
 	return k == KindDestroyTopic || k == KindUnlink || k == KindUnsubscribe || k == KindDropGroup
 }
 
-// OfContent reports whether the change affected the graph or the routes.
+// OfContent reports whether the change affected the graph, the routes or the Slice definitions.
 func (c *Change) OfContent() bool {
-	return c.Cut || c.Kind == KindCommitRestore ||
+	return c.Cut || c.Kind == KindCommitRestore || c.Slice != nil ||
 		len(c.Topics)+len(c.Links)+len(c.Subscriptions)+len(c.Prefetches)+len(c.Routes)+len(c.MEIDs) > 0
 }
 
@@ -207,7 +208,7 @@ func (c *Change) size() int {
 	for i := range c.MEIDs {
 		n += c.MEIDs[i].size()
 	}
-	return n + 50*len(c.Servers)
+	return n + 50*len(c.Servers) + c.Slice.size()
 }
 
 func (c *TopicChange) size() int { return 40 + len(c.Name) }

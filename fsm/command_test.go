@@ -106,6 +106,10 @@ func golden() map[string]fsm.Command {
 		"resubscribe":       fsm.Resubscribe(subscribeWith("s", credential("c1", 9, "ca"))),
 		"end-subscriptions": fsm.EndSubscriptions{Now: 5, Lost: []string{"ca"}},
 
+		"set-slice": fsm.SetSlice{Interfaces: []string{"a.>=I"}, Files: []fsm.SliceFile{
+			{Name: "A.ice", Text: "#include <B.ice>"}, {Name: "B.ice", Text: "interface I {}", Included: true}}},
+		"drop-slice": fsm.DropSlice{},
+
 		"drop-grant": fsm.DropGrant{Who: "anonymous"},
 		"change-access": fsm.ChangeAccess{Set: []access.Grant{{Who: "token:ci", Publish: []string{"a.>"}}},
 			Drop: []string{"anonymous"}, Default: "deny"},

@@ -7,9 +7,9 @@ import (
 	"floe/topics"
 )
 
-// Digest returns a digest of the topics, links, subscriptions, routes, MEIDs, tombstones, apps, grants, policies and
-// distribution settings. The RIC inventory contributes only through the routes derived from it. The cost is linear in
-// the number of apps, policies and withdrawn endpoints.
+// Digest returns a digest of the topics, links, subscriptions, routes, MEIDs, tombstones, apps, grants, policies,
+// Slice definitions and distribution settings. The RIC inventory contributes only through the routes derived from it. The
+// cost is linear in the number of apps, policies and withdrawn endpoints, and in the size of the definitions.
 func (v *View) Digest() topics.Digest { return new(Digester).Digest(v) }
 
 func (v *View) digestWithoutApps() topics.Digest {
@@ -60,12 +60,15 @@ func (d *Distribution) digest() topics.Digest {
 	return sum
 }
 
-// Digester computes the digests of one view after another. It hashes only the apps that differ from those of the last
-// call. The zero value is ready for use, and it is safe for concurrent use.
+// Digester computes the digests of one view after another. It hashes only the apps and Slice definitions that differ from
+// those of the last call. The zero value is ready for use, and it is safe for concurrent use.
 type Digester struct {
 	mu   sync.Mutex
 	apps []App
 	sum  topics.Digest // sum of the hashes of apps
+
+	slice    *Slice
+	sliceSum topics.Digest
 }
 
 // Digest returns the same as [View.Digest].
@@ -84,7 +87,12 @@ func (g *Digester) Digest(v *View) topics.Digest {
 		}
 	}
 	g.apps = v.Apps
-	return g.sum.Add(v.digestWithoutApps())
+
+	if g.slice != v.Slice {
+		g.slice = v.Slice
+		g.sliceSum = v.Slice.digest()
+	}
+	return g.sum.Add(g.sliceSum).Add(v.digestWithoutApps())
 }
 
 // sameHashedFields reports whether a and b agree in every field that hashApp reads.

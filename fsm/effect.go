@@ -24,7 +24,7 @@ func (e *effect) isNoOp(op Op) bool {
 		return known && was.Equal(o.Member)
 	case ChangeRoutes, CommitRoutes, ChangeFacts:
 		return e.before.Routes.Version == e.after.Routes.Version
-	case Unsubscribe, AddGroup, SetGroup, Batch, Link, EndSubscriptions, Reap:
+	case Unsubscribe, AddGroup, SetGroup, Batch, Link, EndSubscriptions, Reap, SetSlice, DropSlice:
 		return !e.change.OfContent() && (e.change.Name == "" || e.sameSettings())
 	}
 	return false

@@ -99,6 +99,7 @@ const (
 	//   - the mark of a worker's error in the answers between nodes; older nodes read it as a Nak, so it is used before the
 	//     cluster has this version
 	//   - durable policies without a limit ([Policy.Unlimited])
+	//   - Slice definitions ([SetSlice], [DropSlice]), and the refusal of new topics whose subject has the prefix of JSON
 	//   - the end of the record of ended policies; the peer call backlog.outlasting tells of their backlogs instead
 	//   - the relay and the RMR listeners of a batch in the history
 	//   - a restore that replaces the tokens and grants of a running cluster that is [Behind] the backup

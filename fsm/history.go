@@ -134,6 +134,7 @@ func (d *draft) addToHistory(before *View, c Command, index uint64) {
 	e.graph(op)
 	e.routes(before.Routes.Loaded, d.Routes.Loaded, d.touched.loaded, false)
 	e.routes(before.Routes.derived(), d.Routes.derived(), d.touched.derived, true)
+	e.slice(op)
 	if !e.isNoOp(op) {
 		d.History = d.History.with(change)
 	}

@@ -10,7 +10,7 @@ import (
 
 // Inverse returns the ops that undo a batch, however large it is. after is what [View.Simulate] returned for the batch.
 // The ops restore topics, links, subscriptions, prefetches, loaded routes, MEIDs, clusters, policies, the relay, the RMR
-// listeners and the effects of [ChangeAccess]. Removals precede additions, so that no limit is exceeded in between.
+// listeners, the Slice definitions and the effects of [ChangeAccess]. Removals precede additions, so that no limit is exceeded in between.
 func (v *View) Inverse(b Batch, after *View) []Op {
 	var ops, last []Op
 	for _, op := range slices.Backward(b.Ops) {
@@ -24,6 +24,9 @@ func (v *View) Inverse(b Batch, after *View) []Op {
 	}
 	if blocks := inverseRoutes(v.Routes.Loaded, after.Routes.Loaded); len(blocks) > 0 {
 		last = append(last, ChangeRoutes{Blocks: blocks})
+	}
+	if !v.Slice.Equal(after.Slice) {
+		last = append(last, v.Slice.Op())
 	}
 	return slices.Concat(ops, v.inverseRMR(after), v.inverseGraph(b, after), last)
 }

@@ -118,7 +118,7 @@ func (r *Refusal) text(kind topics.Kind) string {
 	switch r.Kind {
 	// These kinds have no Name.
 	case ErrRoutes, ErrRoutesChanged, ErrNoLoad, ErrNotEmpty, ErrBackup, ErrNoRevert, ErrChanged, ErrGrant, ErrLockout, ErrOutdated,
-		ErrTwoAccesses:
+		ErrTwoAccesses, ErrSlice:
 		text = string(kind) + ": " + r.Detail
 	}
 	if r.Part > 0 {

@@ -45,8 +45,8 @@ func revertedTo(op Op) uint64 {
 	return 0
 }
 
-// RevertTo returns a batch that reverts topics, links, costs, queue groups, loaded routes and MEIDs to their state at
-// index. The batch is empty if nothing differs. A destroyed topic is recreated with a new id, and with the subscriptions that the
+// RevertTo returns a batch that reverts topics, links, costs, queue groups, loaded routes, MEIDs and Slice definitions to their
+// state at index. The batch is empty if nothing differs. A destroyed topic is recreated with a new id, and with the subscriptions that the
 // grants still permit. Other subscriptions, the RIC inventory and derived routes are left unchanged. The error is a
 // *[Refusal] of kind [ErrNoRevert].
 func (v *View) RevertTo(index uint64) (Batch, error) {
@@ -58,7 +58,7 @@ func (v *View) RevertTo(index uint64) (Batch, error) {
 		return Batch{}, refusef(ErrNoRevert, "the history begins after index %d and does not cover index %d",
 			v.History.Floor(), index)
 	}
-	p := revertPlan{view: v, topics: map[string]bool{}, links: map[linkKey]LinkChange{}, meids: map[string]string{},
+	p := revertPlan{view: v, slice: v.Slice, topics: map[string]bool{}, links: map[linkKey]LinkChange{}, meids: map[string]string{},
 		subscribers: map[string][]topics.Subscription{}, routes: map[routing.Key][]RouteRecord{}, groups: map[AddGroup]earlierGroup{}}
 	for _, c := range slices.Backward(changes) {
 		if c.Kind == KindCommitRestore {
@@ -87,6 +87,7 @@ type revertPlan struct {
 	groups      map[AddGroup]earlierGroup
 	routes      map[routing.Key][]RouteRecord
 	meids       map[string]string
+	slice       *Slice
 }
 
 type earlierGroup struct {
@@ -138,6 +139,9 @@ func (p *revertPlan) undo(c *Change) {
 			p.meids[m.MEID] = m.Was
 		}
 	}
+	if c.Slice != nil {
+		p.slice = c.Slice.undo(p.slice)
+	}
 }
 
 // ops returns the ops that turn the current state into the earlier one. Routes come first because they may lead to
@@ -166,6 +170,9 @@ func (p *revertPlan) ops() ([]Op, error) {
 	}
 	ops = append(ops, links...)
 	ops = append(ops, addGroups...)
+	if !p.slice.Equal(p.view.Slice) {
+		ops = append(ops, p.slice.Op())
+	}
 	for _, name := range back {
 		for _, s := range p.subscribers[name] {
 			if p.view.mayReceive(name, &s) {

@@ -16,5 +16,6 @@ func (v *View) Simulate(op Op) (after *View, change *Change, err error) {
 	e := effect{change: ChangeOf(op), before: v, after: &next, budget: maxChange}
 	e.graph(op)
 	e.routes(v.Routes.Loaded, next.Routes.Loaded, d.loaded, false)
+	e.slice(op)
 	return &next, e.change, nil
 }

@@ -94,6 +94,9 @@ type snapshotHeader struct {
 	Restoration *Restoration `codec:"rn,omitempty"`
 	Departed    []string     `codec:"dp,omitempty"`
 	AccessAt    int64        `codec:"at,omitempty"`
+
+	// Added in cluster version 12.
+	Slice *Slice `codec:"sl,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -171,6 +174,7 @@ func (p *snapshot) encode(enc *recordEncoder) {
 	head.Credentials = v.hasCredentials()
 	head.Destroyed = v.destroyed
 	head.Ended = v.ended
+	head.Slice = v.Slice
 	head.Departed = v.Departed
 	head.AccessAt = v.accessChangedAt
 	if v.Restoration != (Restoration{}) {
@@ -344,6 +348,11 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 		return nil, nil, fmt.Errorf("%w: grants: %v", ErrSnapshot, err)
 	}
 	view.destroyed = head.Destroyed
+	if head.Slice != nil {
+		if view.Slice, err = SetSlice(*head.Slice).Checked(); err != nil {
+			return nil, nil, fmt.Errorf("%w: %v", ErrSnapshot, err)
+		}
+	}
 	view.ended = head.Ended
 	view.Departed = head.Departed
 	view.accessChangedAt = head.AccessAt

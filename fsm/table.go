@@ -65,6 +65,8 @@ const (
 	KindAddGroup
 	KindDropGroup
 	KindSetGroup
+	KindSetSlice
+	KindDropSlice
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -177,6 +179,9 @@ var commands = [...]spec{
 		})},
 	KindDropPolicy: {name: "policy_gone", decode: read[DropPolicy], since: Version6, origin: OriginClient, content: true,
 		text: "remove policy %s", subject: of(func(o DropPolicy) string { return o.Pattern })},
+
+	KindSetSlice:  {name: "slice", decode: read[SetSlice], since: Version12, origin: OriginClient, content: true},
+	KindDropSlice: {name: "slice_gone", decode: read[DropSlice], since: Version12, origin: OriginClient, content: true},
 }
 
 // spec is a row of the command table.

@@ -25,6 +25,9 @@ func firstTopicID(request RequestID, version uint32) topics.ID {
 }
 
 func (o CreateTopic) apply(d *draft) (Result, error) {
+	if err := d.checkNotReserved(o.Name); err != nil {
+		return Result{}, err
+	}
 	if d.nextTopic == 0 {
 		g, id, err := d.Graph.Create(o.Name)
 		d.Graph = g

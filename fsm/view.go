@@ -44,6 +44,8 @@ type View struct {
 	Access AccessIndexes
 	// Policies are the delivery policies, sorted by pattern.
 	Policies []Policy
+	// Slice is nil without definitions. It points to a new record after each change, and needs [Version12].
+	Slice *Slice
 	// ended needs [Version7], and is empty from [Version12] on.
 	ended []endedPolicy
 	// History lists the recent changes.

@@ -6,7 +6,7 @@ import (
 )
 
 // VisibleTo returns the part of the state that a client with the permissions p may read: the topics that it may see,
-// the links between them, and their history. It has no routes and no tokens. Fields are copied one by one, so that new
+// the links between them, and their history. It has no routes, tokens or Slice definitions. Fields are copied one by one, so that new
 // state is hidden until it is added here. The graph and the history are filtered when they are read.
 func (v *View) VisibleTo(p *access.Permissions) *View {
 	if p == nil {
@@ -69,8 +69,8 @@ func (v *View) VisibleChange(p *access.Permissions, c *Change) *Change {
 	for i := range out.Links {
 		out.Links[i].Was = v.withoutHiddenProxy(p, out.Links[i].Was)
 	}
-	// The missing part of a truncated change may involve any topic, unless the change was only about routes.
-	out.Cut = c.Cut && (c.NRoutes+c.NMEIDs == 0 || c.Kind == KindBatch)
+	// The missing part of a truncated change may involve any topic, unless the change was only about routes or Slice.
+	out.Cut = c.Cut && (c.NRoutes+c.NMEIDs == 0 && c.Slice == nil || c.Kind == KindBatch)
 	if c.Kind.spec().subject != nil { // a grant that removed subscriptions; its principal stays hidden
 		out.Kind = KindUnsubscribe
 	}

@@ -29,6 +29,14 @@ func Literal(pattern string) bool {
 	return true
 }
 
+// JSONPrefix, before a subject or pattern, selects its typed events as JSON.
+const JSONPrefix = "$FLOE.JSON."
+
+// Reserved reports whether the subject of a topic begins with [JSONPrefix].
+func Reserved(name string) bool {
+	return strings.HasPrefix(name, JSONPrefix) && name != JSONPrefix // a final dot is escaped
+}
+
 // emptyName is the subject of the topic whose name is empty.
 const emptyName = "%"
 

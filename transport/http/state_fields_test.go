@@ -77,6 +77,12 @@ var stateFields = map[string]string{
 	"Policy.Receipts": "snapshot digest restore export visible",
 	"Policy.Retry":    "snapshot digest restore export visible",
 
+	// Slice definitions describe the events of all topics, so a grant hides them.
+	"Slice.Interfaces":   "snapshot digest restore revert",
+	"SliceFile.Included": "snapshot digest restore revert",
+	"SliceFile.Name":     "snapshot digest restore revert",
+	"SliceFile.Text":     "snapshot digest restore revert",
+
 	// Access. A restore adds the backup's only on request. The visible view needs the grants for its checks.
 	"Token.Ends":              "snapshot",
 	"Token.Hash":              "snapshot",
@@ -166,6 +172,8 @@ var stateFields = map[string]string{
 // notConfiguration lists what a client's command can change although floe export omits it, by record or by field, with the
 // reason. Any other such field must have the word export.
 var notConfiguration = map[string]string{
+	"Slice":      "no command loads it yet",
+	"SliceFile":  "no command loads it yet",
 	"Token":      "tokens are secrets",
 	"Revocation": "scripts cannot express revocations, and the export warns of them",
 
@@ -237,13 +245,14 @@ var stateRecords = map[string]string{
 	"derive.Route":           "MType SubID Senders ByMEID Groups",
 	"derive.Subscription":    "SubID Endpoints",
 	"derive.XApp":            "Name Status Version Instances",
-	"fsm.Change":             "Index Time From Kind ByNode Name Was Topics Links Subscriptions Prefetches Routes MEIDs Servers Cut NRoutes NMEIDs",
+	"fsm.Change":             "Index Time From Kind ByNode Name Was Topics Links Subscriptions Prefetches Routes MEIDs Servers Slice Cut NRoutes NMEIDs",
 	"fsm.LinkChange":         "From To Was Is",
 	"fsm.MEIDChange":         "MEID Derived Was Is",
 	"fsm.PrefetchChange":     "Topic Group Was Is",
 	"fsm.RouteChange":        "MType SubID Derived Was Is",
 	"fsm.RouteRecord":        "_struct Verb MType SubID Senders ByMEID Groups Owner MEIDs",
 	"fsm.ServerChange":       "ID Was Is",
+	"fsm.SliceChange":        "Added Changed Removed WasInterfaces Interfaces",
 	"fsm.SubscriptionChange": "Topic Identity Made Group Prefetch Was",
 	"fsm.TopicChange":        "Name ID Made",
 	"routing.Changes":        "Routes MEIDs",
@@ -296,6 +305,8 @@ func stateCommands() []fsm.Op {
 		fsm.TakeOver{Topic: "a", Subscription: restarted},
 		fsm.AddGroup{Topic: "a", Name: "g"},
 		fsm.SetGroup{Topic: "a", Name: "g", Prefetch: 2},
+		fsm.SetSlice{Interfaces: []string{"a=I"}, Files: []fsm.SliceFile{
+			{Name: "A.ice", Text: "interface I {}", Included: true}, {Name: "B.ice", Text: "#include <A.ice>"}}},
 
 		fsm.ChangeRoutes{Blocks: routes("newrt|start\nmse|1000|-1|h:1\nnewrt|end\nmeid_map|start\nmme_ar|h:1|g1 g2\nmeid_map|end\n")},
 		fsm.ChangeRoutes{Blocks: routes("meid_map|start\nmme_del|g2\nmeid_map|end\n")},
@@ -322,6 +333,7 @@ func laterCommands() []fsm.Op {
 		fsm.Unsubscribe{Topic: "a", Identity: topics.Identity{Name: "s", Category: "c"}},
 		fsm.DropGroup{Topic: "a", Name: "g"},
 		fsm.DropPolicy{Pattern: "a"},
+		fsm.DropSlice{},
 		fsm.DestroyTopic{Name: "a"},
 		fsm.ReplaceCluster{Cluster: fsm.Peer{Name: "east", ID: "c10", Instance: "East2", Addresses: []string{"h:3"}}},
 		fsm.DropCluster{Name: "east"},
