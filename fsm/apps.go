@@ -19,6 +19,9 @@ type App struct {
 	Name string `codec:"n"`
 	// Control lists the addresses (host:port) at which the app accepts route tables, in order of preference.
 	Control []string `codec:"c,omitempty"`
+	// Vacated lists the former control addresses that [VacateApps] has taken from the app. They may belong to another
+	// program by now, so they are not dialed. It needs [Version12].
+	Vacated []string `codec:"v,omitempty"`
 	// Node is the id of the node that sends route tables to the app.
 	Node string `codec:"o"`
 	// Before is the id of the node that served the app before Node. It is empty if the app has not been reassigned
@@ -64,7 +67,7 @@ func (v *View) Replicas(endpoint string) []App {
 func (a App) Equal(o App) bool {
 	return a.Name == o.Name && slices.Equal(a.Control, o.Control) && a.Node == o.Node && a.Before == o.Before &&
 		a.Serial == o.Serial && a.Assigned == o.Assigned && a.Acked == o.Acked &&
-		a.Asked == o.Asked && a.Dialed == o.Dialed
+		a.Asked == o.Asked && a.Dialed == o.Dialed && slices.Equal(a.Vacated, o.Vacated)
 }
 
 // RegisterApp records an app that requested a route table, replacing any app of the same name. The result's Serial

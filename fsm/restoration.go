@@ -85,7 +85,8 @@ func (KeepAccess) Kind() Kind { return KindKeepAccess }
 func (v *View) KeptAccess() *KeepAccess {
 	kept := &KeepAccess{Restoration: v.Restoration, Tokens: v.accessTokens(), Grants: v.Grants.Grants(), Policy: v.Grants.Policy()}
 	for _, a := range v.Apps {
-		if !a.Dialed {
+		hasEnded := len(a.Vacated) > 0 && len(a.Control) == 0
+		if !a.Dialed && !hasEnded {
 			kept.Apps = append(kept.Apps, RegisterApp{Name: a.Name, Control: a.Control, Node: a.Node, Time: a.Asked})
 		}
 	}

@@ -67,6 +67,7 @@ const (
 	KindSetGroup
 	KindSetSlice
 	KindDropSlice
+	KindVacateApps
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -129,6 +130,7 @@ var commands = [...]spec{
 			return fmt.Sprintf("%q at %s", o.Name, strings.Join(o.Control, ", "))
 		})},
 	KindForgetApps: {name: "apps_expired", decode: read[ForgetApps], since: Version3, origin: OriginNode},
+	KindVacateApps: {name: "apps_vacated", decode: read[VacateApps], since: Version12, origin: OriginNode},
 	KindAckApps:    {name: "apps_acked", decode: read[AckApps], since: Version3, origin: OriginNode},
 	KindSetServing: {name: "serving", decode: read[SetServing], since: Version3, origin: OriginNode},
 	KindSetProbed:  {name: "probed", decode: read[SetProbed], since: Version3, origin: OriginNode},
