@@ -1,7 +1,7 @@
 package slice
 
 import (
-	"slices"
+	"sort"
 	"strconv"
 
 	"floe/transport/ice/proto"
@@ -19,11 +19,20 @@ const (
 	isLast        = 1 << 5
 )
 
+// instance is where a class instance is encoded, and what is known of it.
 type instance struct {
-	class      *definition // the most derived class that is known
-	sliced     []any       // the ids of the unknown classes, whose members were skipped
-	members    record
-	references int
+	class      *definition // the most derived class that is known; nil until that is found
+	start, end int32       // of its slices, with the instances that they contain
+	id         int32       // its "@id", once that is printed
+	references uint8       // counts up to 2
+	sliced     bool        // its first slices are of unknown classes
+	printed    bool
+}
+
+// table is a range of decoder.tables. A slice with a size has one, which may be empty. Otherwise instances are inline.
+type table struct {
+	present    bool
+	start, end int32
 }
 
 // reference is the use of an instance as a value of some class.
@@ -32,143 +41,232 @@ type reference struct {
 	as *definition
 }
 
-func (d *decoder) classValue(class *definition) any {
+// typeID is the type id or compact id of a slice. The zero value stands for a slice without one.
+type typeID struct {
+	class  *definition // nil if it is unknown
+	offset int32       // of the string or the number
+	form   byte        // typeIDString or typeIDCompact
+}
+
+func (d *decoder) classValue(class *definition) {
 	if d.in.Encoding() == proto.Encoding10 {
-		d.fail("floe does not decode classes in encoding 1.0")
+		d.path.fail("floe does not decode classes in encoding 1.0")
 	}
-	var v *instance
+	v := d.instanceOrNull()
+	if v == nil || d.checked {
+		return
+	}
+
+	v.references = min(v.references+1, 2)
+	switch r := (reference{v, class}); {
+	case v.class == nil: // the table of an unknown slice leads back to its own instance
+		if d.early == nil {
+			d.early = map[reference]bool{}
+		}
+		d.early[r] = true
+	case d.wrong.to == nil && !v.class.isA(class):
+		d.wrong = r
+	}
+}
+
+// checkReferences runs at the end, when the class of each instance is known.
+func (d *decoder) checkReferences() {
+	if d.wrong.to != nil {
+		d.checkReference(d.wrong)
+	}
+	if d.early != nil {
+		for r := range d.early {
+			d.checkReference(r)
+		}
+	}
+}
+
+func (d *decoder) checkReference(r reference) {
+	switch {
+	case r.to.class.isA(r.as):
+	case r.to.sliced:
+		d.seek(int(r.to.start))
+		d.path.fail("the class %.100q is not defined", d.nameOf(d.typeID(d.in.Byte())))
+	default:
+		d.path.fail("%s does not derive from %s", r.to.class.name, r.as.name)
+	}
+}
+
+// instanceOrNull reads a value of a class.
+func (d *decoder) instanceOrNull() *instance {
 	switch n := d.in.Size(); {
 	case n == 0:
 		return nil
-	case d.table == nil:
-		v = d.instance(n)
-	case n <= len(d.table):
-		v = d.table[n-1]
-	default:
-		d.fail("a reference to an instance that does not exist")
+	case !d.table.present:
+		return d.instances.at(d.instance(n))
+	case n <= int(d.table.end-d.table.start):
+		return d.instances.at(int(*d.tables.at(int(d.table.start) + n - 1)))
 	}
-	v.references++
-	d.references = append(d.references, reference{v, class})
-	return v
+	d.path.fail("a reference to an instance that does not exist")
+	return nil
 }
 
-// checkReferences runs at the end, because a cycle can refer to an instance before its class is known.
-func (d *decoder) checkReferences() {
-	for _, r := range d.references {
-		switch {
-		case r.to.class.isA(r.as):
-		case len(r.to.sliced) > 0:
-			d.fail("the class %.100q is not defined", r.to.sliced[0])
-		default:
-			d.fail("%s does not derive from %s", r.to.class.name, r.as.name)
-		}
-	}
-}
-
-// instance reads a new instance if marker is 1. Higher markers refer to the earlier instances, in order.
-func (d *decoder) instance(marker int) *instance {
+// instance returns the index of an instance. It reads a new one if marker is 1. Higher markers refer to the earlier
+// instances, in order.
+func (d *decoder) instance(marker int) (index int) {
 	if marker != 1 {
-		if marker < 2 || marker-2 >= len(d.instances) {
-			d.fail("a reference to an instance that does not exist")
+		if marker < 2 || marker-2 >= d.instances.len {
+			d.path.fail("a reference to an instance that does not exist")
 		}
-		return d.instances[marker-2]
+		return marker - 2
 	}
-	v := &instance{class: anyClass}
-	d.instances = append(d.instances, v)
+
+	start := int32(d.in.Offset())
+	if d.checked { // jump, so that no byte is read again for each instance around it
+		index = sort.Search(d.instances.len, func(i int) bool { return d.instances.at(i).start >= start })
+		d.in.Next(int(d.instances.at(index).end - start))
+		return index
+	}
+
+	index = d.instances.len
+	v := d.instances.push(instance{start: start})
+	d.checkSlices(v)
+	v.end = int32(d.in.Offset())
+	return index
+}
+
+func (d *decoder) checkSlices(v *instance) {
 	var class *definition // of the next slice; nil until a known class is found
-	var parts []record
 	for last := false; !last; {
 		d.count(1)
 		flags := d.in.Byte()
 		id := d.typeID(flags)
-		named := d.classOf(d.classes, id)
-		if last = flags&isLast != 0; class == nil && named == nil {
-			if flags&hasSize == 0 {
-				d.fail("the class %.100q is not defined", id)
+		last = flags&isLast != 0
+
+		if class == nil && id.class == nil {
+			if flags&hasSize == 0 || d.dialect == forPrograms {
+				d.path.fail("the class %.100q is not defined", d.nameOf(id))
 			}
-			v.sliced = append(v.sliced, id)
-			d.slice(flags, nil)
+			v.sliced = true
+			d.checkSlice(flags, nil)
 			continue
 		}
+
 		if class == nil {
-			class, v.class = named, named
+			class, v.class = id.class, id.class
 		}
-		otherBase := id != "" && (named == nil || named.name != class.name)
+		otherBase := id.form != 0 && (id.class == nil || id.class.name != class.name)
 		if otherBase || last != (class.parent == nil) {
-			d.fail("the instance of %s has other base classes", v.class.name)
+			d.path.fail("the instance of %s has other base classes", v.class.name)
 		}
-		parts, class = append(parts, d.slice(flags, class)), class.parent
+		d.checkSlice(flags, class)
+		class = class.parent
 	}
-	slices.Reverse(parts)
-	v.members = slices.Concat(parts...)
-	return v
+
+	if v.class == nil {
+		v.class = anyClass
+	}
 }
 
-// typeID returns the type id or compact id of a slice, or "" if it has none.
-func (d *decoder) typeID(flags byte) (id string) {
+// typeID reads the id of a slice.
+func (d *decoder) typeID(flags byte) (id typeID) {
+	offset := int32(d.in.Offset())
 	switch flags & typeIDMask {
 	case typeIDString:
-		id = d.text(d.in.String())
-		d.typeIDs = append(d.typeIDs, id)
+		if name := d.in.Bytes(); len(name) > 0 {
+			id = typeID{d.classOf(name), offset, typeIDString}
+		}
+		if !d.checked {
+			d.typeIDs.push(id)
+		}
 	case typeIDIndex:
 		n := d.in.Size()
-		if n < 1 || n > len(d.typeIDs) {
-			d.fail("a reference to a type id that does not exist")
+		if n < 1 || n > d.typeIDs.len {
+			d.path.fail("a reference to a type id that does not exist")
 		}
-		id = d.typeIDs[n-1]
+		id = *d.typeIDs.at(n - 1)
 	case typeIDCompact:
-		id = strconv.Itoa(d.in.Size())
+		var decimal [10]byte
+		n := d.in.Size()
+		d.check()
+		id = typeID{d.classOf(strconv.AppendInt(decimal[:0], int64(n), 10)), offset, typeIDCompact}
 	}
 	d.check()
 	return id
 }
 
-// classOf returns the class of a type id or compact id, or nil.
-func (p path) classOf(classes map[string][]*definition, id string) *definition {
-	all := classes[id]
-	if len(all) == 0 {
-		return nil
+// skipTypeID passes the id of a slice that has been checked.
+func (d *decoder) skipTypeID(flags byte) {
+	switch flags & typeIDMask {
+	case typeIDString:
+		d.in.Bytes()
+	case typeIDIndex, typeIDCompact:
+		d.in.Size()
 	}
-	if len(all) > 1 {
-		p.fail("the class %s is ambiguous: the Slice files define it differently", id)
-	}
-	return all[0]
 }
 
-// slice reads the members of one class, or skips them if class is nil.
-func (d *decoder) slice(flags byte, class *definition) (r record) {
-	defer func(outer []*instance) { d.table = outer }(d.table)
-	if d.table = nil; flags&hasSize == 0 {
-		return d.sliceMembers(flags, class)
+// classOf returns the class of a type id or compact id, or nil.
+func (d *decoder) classOf(id []byte) *definition {
+	class, err := d.classes.find(id)
+	if err != nil {
+		d.path.failWith(err)
 	}
-	// The members refer to the table that follows them, so that is read first.
+	if class == nil {
+		d.checkText(id)
+	}
+	return class
+}
+
+// nameOf returns a type id, or a compact id in decimal.
+func (d *decoder) nameOf(id typeID) []byte {
+	in := proto.NewDecoder(d.encaps[id.offset:], proto.Encoding11)
+	switch id.form {
+	case typeIDString:
+		return in.Bytes()
+	case typeIDCompact:
+		return strconv.AppendInt(nil, int64(in.Size()), 10)
+	}
+	return nil
+}
+
+// checkSlice reads the members of one class, or skips them if class is nil.
+func (d *decoder) checkSlice(flags byte, class *definition) {
+	outer, entries := d.table, d.tables.len
+	if flags&hasSize == 0 {
+		d.table = table{}
+		d.sliceMembers(flags, class)
+	} else if members, table := d.sizedSlice(flags); class != nil {
+		end := d.in.Offset()
+		d.seek(int(members.start))
+		d.table = table
+		d.sliceMembers(flags, class)
+		if d.in.Offset() != int(members.end) {
+			d.path.fail("the instance of %s has other members", class.name)
+		}
+		d.in.Next(end - int(members.end))
+	}
+	d.table = outer
+	d.tables.truncate(entries)
+}
+
+// sizedSlice passes the members of a slice with a size, and reads the table that follows them, to which they refer.
+func (d *decoder) sizedSlice(flags byte) (members span, t table) {
 	length := int(d.in.Int32()) - 4
-	atMembers := d.in
+	members.start = int32(d.in.Offset())
 	d.in.Next(length)
-	table := []*instance{}
+	members.end = int32(d.in.Offset())
+
+	t = table{present: true, start: int32(d.tables.len)}
 	if flags&hasTable != 0 {
 		for i := range d.in.SeqSize(1) {
 			d.enter(step{index: i})
-			table = append(table, d.instance(d.in.Size()))
+			d.tables.push(int32(d.instance(d.in.Size())))
 			d.leave()
 		}
 	}
-	if d.check(); class == nil {
-		return nil
-	}
-	atEnd := d.in
-	d.in, d.table = atMembers, table
-	if r = d.sliceMembers(flags, class); d.in.Offset()-atMembers.Offset() != length {
-		d.fail("the instance of %s has other members", class.name)
-	}
-	d.in = atEnd
-	return r
+	d.check()
+	t.end = int32(d.tables.len)
+	return members, t
 }
 
-func (d *decoder) sliceMembers(flags byte, class *definition) record {
-	r := d.members(class.members, flags&hasOptional != 0)
+func (d *decoder) sliceMembers(flags byte, class *definition) {
+	d.members(&class.members, flags&hasOptional != 0, nil)
 	if flags&hasOptional != 0 && d.in.Byte() != endMarker {
-		d.fail("the instance of %s has other optional members", class.name)
+		d.path.fail("the instance of %s has other optional members", class.name)
 	}
-	return r
 }

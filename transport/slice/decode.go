@@ -1,6 +1,9 @@
 package slice
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"unicode/utf8"
@@ -8,104 +11,147 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// JSON returns the parameters in an encapsulation as an object, by name.
-func (s *Definitions) JSON(operation string, encaps []byte) ([]byte, error) {
-	return s.format(operation, encaps, &printer{json: true}, "{}")
+// maxProxy limits a proxy in bytes, both encoded and as a string. A parsed proxy takes up to 40 times that size.
+const maxProxy = 64 << 10
+
+// decoder checks an event against its operation, and notes where each class instance is. It keeps no values. A [printer]
+// then reads the event again, in the order in which values are shown, and uses the decoder to skip what comes later.
+type decoder struct {
+	classes classIndex
+	dialect dialect
+	encaps  []byte
+	in      proto.Decoder
+	path    path
+	checked bool // the whole event has been checked, and is now only skipped over
+	values  int
+	keys    keyStack
+
+	instances list[instance] // in the order of the encoding
+	typeIDs   list[typeID]
+	tables    list[int32]        // the entries of the open indirection tables, as indexes of instances
+	table     table              // of the class slice that is being read
+	early     map[reference]bool // to instances whose class was not known yet
+	wrong     reference          // the first to an instance of another class
 }
 
-// Text returns an event as a call on one line, such as set(n=3).
-func (s *Definitions) Text(operation string, encaps []byte) (string, error) {
-	text, err := s.format(operation, encaps, &printer{out: []byte(operation)}, "()")
-	return string(text), err
-}
-
-func (s *Definitions) format(name string, encaps []byte, p *printer, brackets string) (_ []byte, err error) {
+// checkEvent returns an error unless the parameters explain every byte. It leaves the decoder at the first parameter.
+func (d *decoder) checkEvent(op *operation, encaps []byte) (err error) {
 	defer catch(&err)
-	op, err := s.find(name, false)
-	if err != nil {
-		return nil, err
-	}
-	values, err := s.decode(op, encaps)
-	if err != nil {
-		return nil, fmt.Errorf("the event does not match %s::%s: %w", op.owner, name, err)
-	}
-	p.record(brackets, values)
-	return p.out, nil
-}
-
-func (s *Definitions) decode(op *operation, encaps []byte) (_ record, err error) {
-	defer catch(&err)
-	d := decoder{classes: s.classes}
 	if d.in, err = proto.OpenEncapsulation(encaps); err != nil {
-		return nil, err
+		return err
 	}
-	values := d.members(op.parameters, d.in.Encoding() != proto.Encoding10)
-	if d.in.Left() > 0 {
-		d.fail("data follows the known parameters at byte %d", d.in.Offset())
+	start := d.in.Offset()
+	d.encaps = encaps[:start+d.in.Left()]
+
+	d.members(&op.parameters, d.in.Encoding() != proto.Encoding10, nil)
+	if d.in.Left() > 0 || d.dialect == forPrograms && len(encaps) > len(d.encaps) {
+		d.path.fail("data follows the known parameters at byte %d", d.in.Offset())
 	}
 	d.checkReferences()
-	return values, nil
+
+	d.checked = true
+	d.seek(start)
+	return nil
 }
 
-type decoder struct {
-	path
-	in     proto.Decoder
-	values int
+// reset prepares the decoder for another event, and keeps its memory.
+func (d *decoder) reset() {
+	d.encaps, d.in = nil, proto.Decoder{}
+	d.path = d.path[:0]
+	d.checked, d.values = false, 0
+	d.keys.close(0)
+	d.instances.truncate(0)
+	d.typeIDs.truncate(0)
+	d.tables.truncate(0)
+	d.table, d.early, d.wrong = table{}, nil, reference{}
+}
 
-	classes    map[string][]*definition
-	typeIDs    []string
-	instances  []*instance
-	references []reference
-	// table is the indirection table of the class slice that is being read. It is nil if instances are inline.
-	table []*instance
+func (d *decoder) seek(offset int) {
+	d.in = proto.NewDecoder(d.encaps, d.in.Encoding())
+	d.in.Next(offset)
 }
 
 func (d *decoder) check() {
 	if err := d.in.Err(); err != nil {
-		d.fail("%v", err)
+		d.path.fail("%v", err)
 	}
 }
 
-// members returns the members that are present, in the order of their declaration.
-func (d *decoder) members(all members, withOptional bool) record {
-	d.count(len(all))
-	r := make(record, len(all))
-	for _, m := range all {
-		if m.tag == required {
-			r[m.position] = field{m.name, d.value(step{name: m.name}, m.of)}
-		} else if withOptional && d.acceptTag(m) {
-			r[m.position] = field{m.name, d.optional(m)}
-		}
+func (d *decoder) enter(s step) {
+	d.path = append(d.path, s)
+	if len(d.path) > maxDepth {
+		d.path[:1].failWith(errTooDeep)
 	}
-	return slices.DeleteFunc(r, func(f field) bool { return f.name == "" })
 }
 
-// count is called before memory is allocated for n values.
+func (d *decoder) leave() { d.path = d.path[:len(d.path)-1] }
+
+// count bounds the time that an event takes, which nested structs would otherwise multiply.
 func (d *decoder) count(n int) {
-	if d.values += n; d.values > maxValues {
-		d.fail("more than %d values", maxValues)
+	d.values += n
+	if d.values > maxValues && !d.checked {
+		d.path.failWith(sizeError(fmt.Sprintf("more than %d values", maxValues)))
 	}
 }
 
-// acceptTag reads the tag of an optional member, if that is next.
-func (d *decoder) acceptTag(m member) bool {
+// place is where the value of a member starts.
+type place struct {
+	member *member
+	offset int
+}
+
+// members reads the members that are present. It adds their places to found, unless that is nil.
+func (d *decoder) members(ms *members, withOptional bool, found *[]place) {
+	d.count(ms.required)
+	for i := range ms.required {
+		d.member(&ms.all[i], found)
+	}
+
+	for rest := ms.all[ms.required:]; withOptional && len(rest) > 0; {
+		i, ok := d.acceptTag(rest)
+		if !ok {
+			return
+		}
+		d.optional(&rest[i], found)
+		rest = rest[i+1:]
+	}
+}
+
+func (d *decoder) member(m *member, found *[]place) {
+	if found != nil {
+		*found = pushDoubling(*found, place{m, d.in.Offset()})
+	}
+	d.value(step{name: m.name}, m.of)
+}
+
+// acceptTag reads the tag of one of the optional members, if that is next, and returns the member's index.
+func (d *decoder) acceptTag(optional []member) (index int, ok bool) {
+	if d.in.Left() == 0 {
+		return 0, false
+	}
 	ahead := d.in
 	head := ahead.Byte()
 	tag := int(head >> 3)
 	if tag == longTag {
 		tag = ahead.Size()
 	}
-	if ahead.Err() != nil || head>>3 > longTag || tag != m.tag {
-		return false
+	if ahead.Err() != nil || head>>3 > longTag {
+		return 0, false
 	}
-	if format, _ := m.of.optionalFormat(); format != head&7 {
-		d.fail("the optional value %s has another type", m.name)
+
+	index, ok = slices.BinarySearchFunc(optional, tag, func(m member, tag int) int { return cmp.Compare(m.tag, tag) })
+	if !ok {
+		return 0, false
+	}
+	if format, _ := optional[index].of.optionalFormat(); format != head&7 {
+		d.path.fail("the optional value %s has another type", optional[index].name)
 	}
 	d.in = ahead
-	return true
+	return index, true
 }
 
-func (d *decoder) optional(m member) any {
+func (d *decoder) optional(m *member, found *[]place) {
+	d.count(1)
 	format, prefixed := m.of.optionalFormat()
 	length := 0
 	if format == formatFSize {
@@ -113,111 +159,143 @@ func (d *decoder) optional(m member) any {
 	} else if prefixed {
 		length = d.in.Size()
 	}
+
 	start := d.in.Offset()
-	v := d.value(step{name: m.name}, m.of)
+	d.member(m, found)
 	if prefixed && d.in.Offset()-start != length {
-		d.fail("the optional value %s has another length", m.name)
+		d.path.fail("the optional value %s has another length", m.name)
 	}
-	return v
 }
 
-func (d *decoder) value(at step, t *definition) any {
+func (d *decoder) value(at step, t *definition) {
 	d.enter(at)
-	v := d.read(t)
-	d.check()
-	d.leave()
-	return v
-}
-
-func (d *decoder) read(t *definition) any {
 	switch t.kind {
 	case kindBool:
-		b := d.in.Byte()
-		if b > 1 {
-			d.fail("%d is not a bool", b)
+		if b := d.in.Byte(); b > 1 {
+			d.path.fail("%d is not a bool", b)
 		}
-		return b == 1
-	case kindInteger:
-		if t.size == 8 {
-			return long(d.in.Int64())
-		}
-		return d.integer(t.size)
-	case kindFloat:
-		if t.size == 4 {
-			return d.in.Float32()
-		}
-		return d.in.Float64()
+	case kindInteger, kindFloat:
+		d.in.Next(t.size)
 	case kindString:
-		return d.text(d.in.String())
+		d.checkText(d.in.Bytes())
 	case kindEnum:
 		n := d.in.Enum(t.maxOrdinal)
-		if d.check(); t.enumerators[n] == "" {
-			d.fail("%d is not a value of %s", n, t.name)
+		d.check()
+		if t.enumerators[n] == "" {
+			d.path.fail("%d is not a value of %s", n, t.name)
 		}
-		return enumerator(t.enumerators[n])
 	case kindStruct:
-		return d.members(t.members, false)
+		d.members(&t.members, false, nil)
 	case kindSequence:
-		if t.element == byteType {
-			return d.in.Bytes()
-		}
-		n := d.in.SeqSize(max(1, t.element.size))
-		d.count(n)
-		list := make([]any, n)
-		for i := range list {
-			list[i] = d.value(step{index: i}, t.element)
-		}
-		return list
+		d.sequence(t.element)
 	case kindDictionary:
-		return d.dictionary(t)
+		d.dictionary(t)
 	case kindProxy:
-		if p := d.in.Proxy(); !p.IsNull() {
-			return d.text(p.String())
-		}
-		return nil
+		d.checkProxy()
+	default:
+		d.classValue(t)
 	}
-	return d.classValue(t)
+	d.check()
+	d.leave()
 }
 
-func (d *decoder) integer(size int) int64 {
-	switch size {
-	case 1:
-		return int64(d.in.Byte())
-	case 2:
-		return int64(d.in.Int16())
-	case 4:
-		return int64(d.in.Int32())
+func (d *decoder) checkText(text []byte) {
+	if !utf8.Valid(text) {
+		d.path.fail("the text is not UTF-8")
 	}
-	return d.in.Int64()
 }
 
-func (d *decoder) text(s string) string {
-	if !utf8.ValidString(s) {
-		d.fail("the text is not UTF-8")
+func (d *decoder) sequence(element *definition) {
+	if element == byteType {
+		d.in.Bytes()
+		return
 	}
-	return s
+
+	n := d.in.SeqSize(max(1, element.size))
+	d.count(n)
+	if element.kind == kindInteger || element.kind == kindFloat { // any bytes are valid
+		d.in.Next(n * element.size)
+		return
+	}
+	for i := range n {
+		d.value(step{index: i}, element)
+	}
 }
 
-func (d *decoder) dictionary(t *definition) any {
+func (d *decoder) dictionary(t *definition) {
 	n := d.in.SeqSize(2)
 	d.count(2 * n)
-	entries, seen := make(dictionary, n), map[any]bool{}
-	for i := range entries {
-		key := d.value(step{index: i}, t.key)
-		if t.scalarKey() {
-			if seen[key] {
-				d.fail("entry %d repeats a key", i)
-			}
-			seen[key] = true
+
+	checksKeys := t.scalarKey() && !d.checked
+	opened := d.keys.open()
+	for i := range n {
+		start := d.in.Offset()
+		d.value(step{index: i}, t.key)
+		if checksKeys {
+			d.addKey(t.key, d.in.Since(start))
 		}
-		entries[i] = [2]any{key, d.value(step{index: i}, t.element)}
+		d.value(step{index: i}, t.element)
 	}
-	if t.scalarKey() {
-		return entries
+
+	if i, repeated := d.keys.close(opened); repeated {
+		d.path.fail("entry %d repeats a key", i)
 	}
-	pairs := make([]any, n)
-	for i, e := range entries {
-		pairs[i] = record{{"key", e[0]}, {"value", e[1]}}
+}
+
+// addKey notes an encoded key. A small size has two encodings, so sizes are not compared as bytes.
+func (d *decoder) addKey(t *definition, encoded []byte) {
+	in := proto.NewDecoder(encoded, d.in.Encoding())
+	switch t.kind {
+	case kindString:
+		d.keys.add(in.Bytes())
+	case kindEnum:
+		var ordinal [4]byte
+		d.keys.add(binary.LittleEndian.AppendUint32(ordinal[:0], uint32(in.Enum(t.maxOrdinal))))
+	default:
+		d.keys.add(encoded)
 	}
-	return pairs
+}
+
+// proxy reads a proxy of at most maxProxy bytes.
+func (d *decoder) proxy() proto.Proxy {
+	start := d.in.Offset()
+	end := min(start+maxProxy, len(d.encaps))
+	in := proto.NewDecoder(d.encaps[:end], d.in.Encoding())
+	in.Next(start)
+
+	p := in.Proxy()
+	if err := in.Err(); err != nil && end < len(d.encaps) {
+		d.path.fail("%v, in a proxy that may take %d bytes", err, maxProxy)
+	} else if err != nil {
+		d.path.fail("%v", err)
+	}
+	d.in.Next(in.Offset() - start)
+	return p
+}
+
+func (d *decoder) checkProxy() {
+	d.check()
+	p := d.proxy()
+	if p.IsNull() || d.checked {
+		return
+	}
+
+	text := p.String()
+	d.checkText([]byte(text))
+	if d.dialect == forPrograms && !standsFor(text, &p) {
+		d.path.fail("no string stands for the proxy %.100q", text)
+	}
+}
+
+// standsFor reports whether a string parses as the proxy. The encoding admits proxies that the syntax does not.
+func standsFor(text string, p *proto.Proxy) bool {
+	parsed, err := parseProxy(text)
+	return err == nil && bytes.Equal(proto.AppendProxy(nil, &parsed, proto.Encoding11), proto.AppendProxy(nil, p, proto.Encoding11))
+}
+
+func parseProxy(text string) (proto.Proxy, error) {
+	if len(text) > maxProxy {
+		return proto.Proxy{}, fmt.Errorf("the proxy is longer than %d bytes", maxProxy)
+	}
+	return proto.ParseProxy(text)
 }

@@ -1,311 +1,330 @@
 package slice
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf8"
+	"sync"
 
 	"floe/transport/ice/proto"
 )
 
-// Mode returns the mode in which Ice calls an operation.
-func (s *Definitions) Mode(operation string) (byte, error) {
-	op, err := s.find(operation, true)
-	if err != nil {
-		return 0, err
-	}
-	return op.mode, nil
+// encoder writes the encoding of a JSON object, straight from its text.
+type encoder struct {
+	classes classIndex
+	dialect dialect
+	doc     document
+	out     []byte
+	start   int // of the encapsulation in out
+	limit   int // of the encapsulation's size
+
+	depth    int
+	unquoted []byte  // the last string that had to be unescaped
+	given    []field // of the open objects
+	keys     keyStack
+	graph
 }
 
-// Encode reverses [Definitions.JSON]. It returns an encapsulation in encoding 1.1.
-func (s *Definitions) Encode(operation string, args []byte) (_ []byte, err error) {
+// field is the value that an object gives for a member.
+type field struct {
+	slot  int32 // counts the members in the order of the encoding, through all slices of a class
+	value ref
+}
+
+var encoders = sync.Pool{New: func() any { return new(encoder) }}
+
+// encode appends an encapsulation to dst. After an error, it returns dst.
+func (s *Definitions) encode(dst []byte, op *operation, args []byte, dialect dialect, limit int) ([]byte, error) {
+	if len(args) >= math.MaxInt32 {
+		return dst, sizeError("the arguments take 2 GiB or more")
+	}
+	if skipSpace(args, 0) == len(args) {
+		args = emptyObject
+	}
+
+	e := encoders.Get().(*encoder)
+	e.classes, e.dialect = s.classes, dialect
+	e.out, e.start, e.limit = dst, len(dst), min(limit, math.MaxInt32)
+
+	err := e.event(op, args)
+	if err == nil {
+		dst = e.out
+	}
+
+	if len(args) <= maxPooledInput {
+		e.reset()
+		encoders.Put(e)
+	}
+	return dst, err
+}
+
+var emptyObject = []byte("{}")
+
+// reset prepares the encoder for another event, and keeps its memory.
+func (e *encoder) reset() {
+	e.doc.text, e.out = nil, nil
+	e.depth, e.given = 0, e.given[:0]
+	e.keys.close(0)
+	e.graph.reset()
+}
+
+func (e *encoder) event(op *operation, args []byte) (err error) {
 	defer catch(&err)
-	op, err := s.find(operation, false)
-	if err != nil {
-		return nil, err
+	if !e.doc.index(args) {
+		return fmt.Errorf("the arguments are not JSON: %w", json.Unmarshal(args, new(json.RawMessage)))
 	}
-	if !utf8.Valid(args) {
-		return nil, errors.New("the arguments are not UTF-8")
-	}
-	if err := json.Unmarshal(args, new(json.RawMessage)); err != nil {
-		return nil, fmt.Errorf("the arguments are not JSON: %w", err)
-	}
-	in := json.NewDecoder(bytes.NewReader(args))
-	in.UseNumber()
-	values := parseJSON(in)
-	e := encoder{classes: s.classes}
-	encaps := e.encapsulation(op, values)
-	if e.hasReferences {
+
+	e.encapsulation(op)
+	if e.unresolved {
 		// A reference may precede its instance, and only the types tell an "@id" from a key of a dictionary. The first
 		// pass has therefore only found the instances.
-		e = encoder{classes: s.classes, shared: e.shared, resolves: true}
-		encaps = e.encapsulation(op, values)
+		e.startSecondPass()
+		e.encapsulation(op)
 	}
-	return encaps, nil
-}
-
-func (e *encoder) encapsulation(op *operation, values any) []byte {
-	e.markers, e.typeIDs = map[*object]int{}, map[string]int{}
-	e.out, _ = proto.BeginEncapsulation(nil, proto.Encoding11)
-	e.members(op.parameters, values)
-	return proto.EndEncapsulation(e.out, 0)
-}
-
-// parseJSON reads valid JSON. An object becomes a record, which keeps the order of its fields, and any duplicates.
-func parseJSON(in *json.Decoder) any {
-	v, _ := in.Token()
-	switch v {
-	case json.Delim('['):
-		list := []any{}
-		for in.More() {
-			list = append(list, parseJSON(in))
-		}
-		v = list
-	case json.Delim('{'):
-		r := record{}
-		for in.More() {
-			r = append(r, field{parseJSON(in).(string), parseJSON(in)})
-		}
-		v = r
-	default:
-		return v
-	}
-	_, _ = in.Token() // the closing bracket
-	return v
-}
-
-// check returns an error unless v is a value of the type.
-func check(t *definition, v any) (err error) {
-	defer catch(&err)
-	new(encoder).write(t, v)
 	return nil
 }
 
-type encoder struct {
-	path
-	out []byte
-
-	classes       map[string][]*definition
-	shared        map[json.Number]*object // by "@id"
-	hasReferences bool
-	resolves      bool              // shared is complete
-	markers       map[*object]int   // of the instances written so far
-	typeIDs       map[string]int    // the index of each type id written so far
-	table         *indirectionTable // of the class slice that is being written; nil outside of one
+func (e *encoder) encapsulation(op *operation) {
+	e.out, _ = proto.BeginEncapsulation(e.out[:e.start], proto.Encoding11)
+	e.record(0, &op.parameters)
+	e.checkSize(0)
+	e.out = proto.EndEncapsulation(e.out, e.start)
 }
 
-// as returns v as a T, which want describes.
-func as[T any](e *encoder, v any, want string) T {
-	t, ok := v.(T)
-	if !ok {
-		e.unexpected(v, want)
+func (e *encoder) fail(at ref, format string, args ...any) { e.doc.pathTo(at).fail(format, args...) }
+
+func (e *encoder) checkSize(at ref) {
+	if len(e.out)-e.start > e.limit {
+		e.doc.pathTo(at).failWith(overLimit(e.limit))
 	}
-	return t
 }
 
-func (e *encoder) unexpected(v any, want string) {
-	found := "null"
-	switch v := v.(type) {
-	case record:
-		found = "an object"
-	case []any:
-		found = "an array"
-	case string:
-		found = fmt.Sprintf("%.40q", v)
-	case bool, json.Number:
-		found = fmt.Sprintf("%.40v", v)
+// expect fails unless a value has the form that want describes.
+func (e *encoder) expect(v ref, form byte, want string) {
+	if e.doc.form(v) != form {
+		e.unexpected(e.read(v), want)
 	}
-	e.fail("expected %s, found %s", want, found)
 }
 
-// byName returns the fields of an object, each of which must be one of the members.
-func (e *encoder) byName(all members, v any) map[string]any {
-	names, given := make([]string, len(all)), map[string]any{}
-	for _, m := range all {
-		names[m.position] = m.name
+// string returns the value of a string. It is valid until the next call.
+func (e *encoder) string(v ref) []byte {
+	text, start := e.doc.text, int(e.doc.nodes[v].start)+1
+	if end := skipLiteral(text, start); text[end] == '"' {
+		return text[start:end]
 	}
-	for _, f := range as[record](e, v, "an object") {
-		if !slices.Contains(names, f.name) {
-			e.fail("unknown name %.100q; expected {%.300s}", f.name, strings.Join(names, ", "))
+
+	quoted := e.doc.source(v)
+	var err error
+	e.unquoted, err = appendUnquoted(slices.Grow(e.unquoted[:0], len(quoted)), quoted[1:len(quoted)-1])
+	if err != nil {
+		e.fail(v, "%v", err)
+	}
+	return e.unquoted
+}
+
+func (e *encoder) value(v ref, t *definition) {
+	e.depth++
+	if e.depth > maxDepth {
+		e.doc.pathTo(v)[:1].failWith(errTooDeep)
+	}
+
+	switch t.kind {
+	case kindStruct:
+		e.record(v, &t.members)
+	case kindSequence:
+		e.sequence(v, t.element)
+	case kindDictionary:
+		e.dictionary(v, t)
+	case kindProxy:
+		e.proxy(v)
+	case kindClass:
+		e.classValue(v, t)
+	default:
+		e.scalar(e.read(v), t)
+	}
+
+	e.checkSize(v)
+	e.depth--
+}
+
+// record writes the parameters or a struct.
+func (e *encoder) record(object ref, ms *members) {
+	e.expect(object, formObject, "an object")
+	outer := len(e.given)
+	for name, value := range e.doc.fields(object) {
+		slot, ok := ms.find(e.string(name))
+		if !ok {
+			e.fail(object, "unknown name %.100q; expected {%.300s}", e.string(name), strings.Join(ms.names(), ", "))
 		}
-		if _, twice := given[f.name]; twice {
-			e.fail("%q is given twice", f.name)
+		e.given = pushDoubling(e.given, field{int32(slot), value})
+	}
+
+	e.members(object, ms, 0, e.sortGiven(object, outer))
+	e.given = e.given[:outer]
+}
+
+// sortGiven returns the fields of an object, which start at an index of the stack, in the order of the encoding.
+func (e *encoder) sortGiven(object ref, start int) []field {
+	given := e.given[start:]
+	ascending := true
+	for i := 1; i < len(given) && ascending; i++ {
+		ascending = given[i-1].slot < given[i].slot
+	}
+	if ascending {
+		return given
+	}
+
+	slices.SortFunc(given, func(a, b field) int { return cmp.Compare(a.slot, b.slot) })
+	for i := 1; i < len(given); i++ {
+		if given[i-1].slot == given[i].slot {
+			e.givenTwice(object, given[i].value-1)
 		}
-		given[f.name] = f.value
 	}
 	return given
 }
 
-func (e *encoder) members(all members, v any) {
-	e.givenMembers(all, e.byName(all, v))
+func (e *encoder) givenTwice(object, name ref) {
+	e.fail(object, "%.100q is given twice", e.string(name))
 }
 
-// givenMembers writes members from their values by name, and reports whether it wrote an optional one.
-func (e *encoder) givenMembers(all members, given map[string]any) (wroteOptional bool) {
-	for _, m := range all {
-		v, present := given[m.name]
-		if !present && m.fallback != nil {
-			v, present = m.fallback, true
-		}
-		switch nullable := m.of.kind == kindProxy || m.of.kind == kindClass; {
-		case m.tag != required:
-			if present && (v != nil || nullable) {
-				e.optional(m, v)
-				wroteOptional = true
-			}
-		case present:
-			e.value(step{name: m.name}, m.of, v)
+// members writes the members whose slots begin at first. It takes their values from the start of given, and returns the
+// rest. Its time does not depend on the optional members that it does not write.
+func (e *encoder) members(object ref, ms *members, first int, given []field) (rest []field, wroteOptional bool) {
+	for i := range ms.required {
+		switch m := &ms.all[i]; {
+		case len(given) > 0 && int(given[0].slot) == first+i:
+			e.value(given[0].value, m.of)
+			given = given[1:]
+		case m.fallback != nil:
+			e.fallback(object, m)
 		default:
-			e.fail("%q (%s) is missing", m.name, m.of.name)
+			e.fail(object, "%q (%s) is missing", m.name, m.of.name)
 		}
 	}
-	return wroteOptional
+
+	start := len(e.out)
+	defaults := ms.optionalDefaults
+	for {
+		next := len(ms.all) // the next member that is given
+		if len(given) > 0 {
+			next = min(next, int(given[0].slot)-first)
+		}
+
+		for ; len(defaults) > 0 && defaults[0] <= next; defaults = defaults[1:] {
+			if defaults[0] < next {
+				e.tag(&ms.all[defaults[0]])
+				e.fallback(object, &ms.all[defaults[0]])
+			}
+		}
+		if next == len(ms.all) {
+			return given, len(e.out) > start
+		}
+
+		e.optional(given[0].value, &ms.all[next])
+		given = given[1:]
+	}
 }
 
-func (e *encoder) optional(m member, v any) {
-	format, prefixed := m.of.optionalFormat()
-	if e.out = append(e.out, byte(min(m.tag, longTag))<<3|format); m.tag >= longTag {
+// fallback writes a default value. No type that can have one needs a length as an optional value.
+func (e *encoder) fallback(object ref, m *member) {
+	e.out = append(e.out, m.fallback...)
+	e.checkSize(object)
+}
+
+// tag writes the start of an optional value.
+func (e *encoder) tag(m *member) (format byte, prefixed bool) {
+	format, prefixed = m.of.optionalFormat()
+	e.out = append(e.out, byte(min(m.tag, longTag))<<3|format)
+	if m.tag >= longTag {
 		e.out = proto.AppendSize(e.out, m.tag)
 	}
+	return format, prefixed
+}
+
+// optional writes an optional value. null leaves it unset, unless the type has that value.
+func (e *encoder) optional(v ref, m *member) {
+	if nullable := m.of.kind == kindProxy || m.of.kind == kindClass; e.doc.form(v) == formNull && !nullable {
+		return
+	}
+
+	format, prefixed := e.tag(m)
 	start := len(e.out)
-	e.value(step{name: m.name}, m.of, v)
-	if length := len(e.out) - start; format == formatFSize {
-		e.out = slices.Insert(e.out, start, proto.AppendInt32(nil, int32(length))...)
-	} else if prefixed {
-		e.out = slices.Insert(e.out, start, proto.AppendSize(nil, length)...)
-	}
-}
-
-func (e *encoder) value(at step, t *definition, v any) {
-	e.enter(at)
-	e.write(t, v)
-	e.checkSize()
-	e.leave()
-}
-
-func (e *encoder) checkSize() {
-	if len(e.out) > maxOutput {
-		e.fail("the values take more than %d bytes", maxOutput)
-	}
-}
-
-func (e *encoder) write(t *definition, v any) {
-	switch t.kind {
-	case kindBool:
-		e.out = proto.AppendBool(e.out, as[bool](e, v, "true or false"))
-	case kindInteger:
-		e.integer(t, v)
-	case kindFloat:
-		e.float(t, v)
-	case kindString:
-		e.out = proto.AppendString(e.out, as[string](e, v, "a string"))
-	case kindEnum:
-		name, _ := v.(string)
-		n, known := t.ordinals[name]
-		if !known {
-			e.unexpected(v, fmt.Sprintf("one of %.300s", strings.Join(slices.Sorted(maps.Keys(t.ordinals)), ", ")))
-		}
-		e.out = proto.AppendSize(e.out, n)
-	case kindStruct:
-		e.members(t.members, v)
-	case kindSequence:
-		e.sequence(t, v)
-	case kindDictionary:
-		e.dictionary(t, v)
-	case kindProxy:
-		var p proto.Proxy
-		if v != nil {
-			var err error
-			if p, err = proto.ParseProxy(as[string](e, v, "a proxy string or null")); err != nil {
-				e.fail("%v", err)
-			}
-		}
-		e.out = proto.AppendProxy(e.out, &p, proto.Encoding11)
-	default:
-		e.classValue(t, v)
-	}
-}
-
-func (e *encoder) integer(t *definition, v any) {
-	high := int64(math.MaxInt64) >> (64 - 8*t.size)
-	low := -high - 1
-	if t == byteType {
-		low, high = 0, math.MaxUint8
-	}
-	number, _ := v.(json.Number)
-	if text, ok := v.(string); ok && t.size == 8 {
-		number = json.Number(text)
-	}
-	n, err := number.Int64()
-	if err != nil || n < low || n > high {
-		e.unexpected(v, fmt.Sprintf("an integer from %d to %d", low, high))
-	}
-	e.out = proto.AppendInt64(e.out, n)[:len(e.out)+t.size] // the low bytes come first
-}
-
-// nonFinite has the values that JSON lacks.
-var nonFinite = map[string]float64{"NaN": math.Float64frombits(0x7ff8 << 48), "Infinity": math.Inf(1), "-Infinity": math.Inf(-1)}
-
-func (e *encoder) float(t *definition, v any) {
-	word, _ := v.(string)
-	f, isWord := nonFinite[word]
-	if !isWord {
-		var err error
-		if f, err = strconv.ParseFloat(string(as[json.Number](e, v, "a number")), 8*t.size); err != nil {
-			e.unexpected(v, "a number in the range of a "+t.name)
-		}
-	}
-	if t.size == 4 {
-		e.out = proto.AppendFloat32(e.out, float32(f))
-	} else {
-		e.out = proto.AppendFloat64(e.out, f)
-	}
-}
-
-func (e *encoder) sequence(t *definition, v any) {
-	if text, ok := v.(string); ok && t.element == byteType {
-		data, err := base64.StdEncoding.DecodeString(text)
-		if err != nil {
-			e.unexpected(v, "base64 or an array")
-		}
-		e.out = proto.AppendString(e.out, data)
+	if format == formatFSize {
+		e.out = proto.AppendInt32(e.out, 0)
+		e.value(v, m.of)
+		binary.LittleEndian.PutUint32(e.out[start:], uint32(len(e.out)-start-4))
 		return
 	}
-	list := as[[]any](e, v, "an array")
-	e.out = proto.AppendSize(e.out, len(list))
-	for i, element := range list {
-		e.value(step{index: i}, t.element, element)
+
+	e.value(v, m.of)
+	if prefixed { // its parts have fixed sizes, and so contain no optional value that would be moved twice
+		e.insertSize(start)
 	}
 }
 
-func (e *encoder) dictionary(t *definition, v any) {
-	if !t.scalarKey() {
-		pair := members{{name: "key", of: t.key, tag: required}, {name: "value", of: t.element, tag: required, position: 1}}
-		e.sequence(&definition{element: &definition{kind: kindStruct, members: pair}}, v)
-		return
-	}
-	entries, seen := as[record](e, v, "an object"), map[string]bool{}
-	e.out = proto.AppendSize(e.out, len(entries))
-	for i, entry := range entries {
-		var key any = entry.name
-		if t.key.kind == kindInteger {
-			key = json.Number(entry.name)
-		} else if t.key.kind == kindBool && (key == "true" || key == "false") {
-			key = key == "true"
-		}
+// insertSize puts the number of bytes written since start before them.
+func (e *encoder) insertSize(start int) {
+	var size [5]byte
+	e.out = slices.Insert(e.out, start, proto.AppendSize(size[:0], len(e.out)-start)...)
+}
+
+func (e *encoder) sequence(v ref, element *definition) {
+	if element == byteType && e.doc.form(v) == formString {
 		start := len(e.out)
-		if e.write(t.key, key); seen[string(e.out[start:])] {
-			e.fail("%.100q is given twice", entry.name)
+		var err error
+		if e.out, err = base64.StdEncoding.AppendDecode(e.out, e.string(v)); err != nil {
+			e.unexpected(e.read(v), "base64 or an array")
 		}
-		seen[string(e.out[start:])] = true
-		e.value(step{entry.name, i}, t.element, entry.value)
+		e.insertSize(start)
+		return
 	}
+
+	e.expect(v, formArray, "an array")
+	e.out = proto.AppendSize(e.out, e.doc.length(v))
+	for item := range e.doc.elements(v) {
+		e.value(item, element)
+	}
+}
+
+func (e *encoder) dictionary(v ref, t *definition) {
+	if !t.scalarKey() {
+		e.sequence(v, t.entry)
+		return
+	}
+
+	e.expect(v, formObject, "an object")
+	e.out = proto.AppendSize(e.out, e.doc.length(v))
+	opened := e.keys.open()
+	for name, value := range e.doc.fields(v) {
+		start := len(e.out)
+		e.key(e.read(name), t.key)
+		e.keys.add(e.out[start:])
+		e.value(value, t.element)
+	}
+
+	if index, repeated := e.keys.close(opened); repeated {
+		for name := range e.doc.fields(v) {
+			if index == 0 {
+				e.givenTwice(v, name)
+			}
+			index--
+		}
+	}
+}
+
+func (e *encoder) proxy(v ref) {
+	var p proto.Proxy
+	if e.doc.form(v) != formNull {
+		e.expect(v, formString, "a proxy string or null")
+		var err error
+		if p, err = parseProxy(string(e.string(v))); err != nil {
+			e.fail(v, "%s", abridge(err.Error()))
+		}
+	}
+	e.out = proto.AppendProxy(e.out, &p, proto.Encoding11)
 }

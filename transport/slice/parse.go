@@ -15,6 +15,8 @@ type parser struct {
 	into  *Definitions
 	names map[string]*definition
 	scope string // the current module, such as ::Demo
+
+	constantBytes int // of the constants and default values so far
 }
 
 func (p *parser) definition() {
@@ -41,12 +43,17 @@ func (p *parser) definition() {
 		}
 		d.element = p.dataType()
 		p.expect(">")
+		if d.kind == kindDictionary {
+			pair := []member{{name: "key", of: d.key, tag: required}, {name: "value", of: d.element, tag: required}}
+			d.entry = &definition{kind: kindStruct, members: newMembers(pair)}
+		}
 		p.define(p.name(), d).seal()
 		p.expect(";")
 	case "const":
 		of, name := p.dataType(), p.name()
 		p.expect("=")
-		p.define(name, &definition{kind: kindConstant, value: p.constant(of)})
+		value, _ := p.constant(of)
+		p.define(name, &definition{kind: kindConstant, value: value})
 		p.expect(";")
 	default:
 		word.unexpected("a definition")
@@ -120,10 +127,10 @@ func (p *parser) dataType() *definition {
 
 func (p *parser) structure() {
 	name, d := p.name(), &definition{kind: kindStruct}
-	if p.body(d); len(d.members) == 0 { // the decoder relies on each value taking at least one byte
+	if p.body(d); len(d.members.all) == 0 { // the decoder relies on each value taking at least one byte
 		name.fail("the struct %s has no members", name.text)
 	}
-	for _, m := range d.members {
+	for _, m := range d.members.all {
 		if m.of.size == 0 {
 			d.size = 0
 			break
@@ -143,15 +150,14 @@ func (p *parser) derivable(k kind, local bool) {
 	if declaration {
 		return
 	}
-	ids := []string{d.name}
 	if k == kindClass && p.accept("(") {
 		d.compactID = new(p.ordinal())
-		ids = append(ids, strconv.Itoa(*d.compactID))
 		p.expect(")")
 	}
 	if p.accept("extends") || p.accept(":") {
 		if p.bases(d, k); k == kindClass {
 			d.parent = d.bases[0]
+			p.checkAncestors(d)
 		}
 	}
 	if p.accept("implements") {
@@ -164,9 +170,22 @@ func (p *parser) derivable(k kind, local bool) {
 	}
 	p.into.interfaces = append(p.into.interfaces, d)
 	if p.into.addOperations(d); k == kindClass {
-		for _, id := range ids {
-			p.into.addClass(id, d)
+		p.into.classes.addName(d)
+		p.into.addClass(d.name, d)
+		if d.compactID != nil {
+			p.into.addClass(strconv.Itoa(*d.compactID), d)
 		}
+	}
+}
+
+// checkAncestors bounds the time that the codec takes to find a member of a class.
+func (p *parser) checkAncestors(class *definition) {
+	ancestors := 0
+	for base := class.parent; base != nil; base = base.parent {
+		ancestors++
+	}
+	if ancestors > maxNesting {
+		p.last.fail("%s has more than %d base classes", class.name, maxNesting)
 	}
 }
 
@@ -182,8 +201,8 @@ func (p *parser) bases(d *definition, k kind) {
 
 // memberList collects members, whose names and tags must be distinct.
 type memberList struct {
-	members
-	taken map[any]bool
+	declared []member
+	taken    map[any]bool
 }
 
 func (l *memberList) add(name token, m member) {
@@ -194,8 +213,8 @@ func (l *memberList) add(name token, m member) {
 		name.fail("the name or the tag of %s is already in use", name.text)
 	}
 	l.taken[name.text], l.taken[m.tag] = true, m.tag != required
-	m.name, m.position = name.text, len(l.members)
-	l.members = append(l.members, m)
+	m.name = name.text
+	l.declared = append(l.declared, m)
 }
 
 // body reads the data members and operations of d.
@@ -225,12 +244,14 @@ func (p *parser) body(d *definition) {
 			continue
 		}
 		if p.accept("=") {
-			m.fallback = p.constant(m.of)
+			_, m.fallback = p.constant(m.of)
+		}
+		if _, inherited := d.parent.findInherited([]byte(name.text)); inherited { // a JSON object could not hold both
+			name.fail("a base class already has a member %s", name.text)
 		}
 		list.add(name, m)
 	}
-	list.sort()
-	d.members = list.members
+	d.members = newMembers(list.declared)
 }
 
 // signature reads what follows the name of an operation, and returns the input parameters.
@@ -249,8 +270,7 @@ func (p *parser) signature() members {
 	for more := p.accept("throws"); more; more = p.accept(",") {
 		p.name()
 	}
-	in.sort()
-	return in.members
+	return newMembers(in.declared)
 }
 
 func (p *parser) tag() int {
@@ -293,19 +313,31 @@ func (p *parser) ordinal() int {
 	return int(n)
 }
 
-// constant reads a value of the given type.
-func (p *parser) constant(of *definition) any {
-	text := strings.ReplaceAll(p.peek().text, `\`, "")
-	unscoped := text[strings.LastIndexByte(text, ':')+1:]
-	if _, isEnumerator := of.ordinals[unscoped]; isEnumerator {
-		p.next()
-		return unscoped
+// constant reads a value of the given type, and also returns its encoding.
+func (p *parser) constant(of *definition) (value any, encoded []byte) {
+	if !of.isScalar() {
+		p.last.fail("a constant or default value cannot have the type %s", of.name)
 	}
-	v := p.literal()
-	if err := check(of, v); err != nil {
+
+	name := unscoped(strings.ReplaceAll(p.peek().text, `\`, ""))
+	if _, isEnumerator := of.ordinals[name]; isEnumerator {
+		p.next()
+		value = name
+	} else {
+		value = p.literal()
+	}
+
+	encoded, err := encodeConstant(of, value)
+	if err != nil {
 		p.last.fail("%v", err)
 	}
-	return v
+
+	// Each use of a long constant or macro makes a copy.
+	p.constantBytes += len(encoded)
+	if p.constantBytes > maxFile {
+		p.last.fail("the constants and default values take more than %d bytes", maxFile)
+	}
+	return value, encoded
 }
 
 // literal reads a literal or the name of a constant.

@@ -27,8 +27,8 @@ const (
 // Definitions holds the operations and classes of some Slice files. It is immutable.
 type Definitions struct {
 	interfaces []*definition
-	operations map[string][]*operation  // the distinct operations of each name
-	classes    map[string][]*definition // the distinct classes of each type id, and of each compact id in decimal
+	operations map[string][]*operation // the distinct operations of each name
+	classes    classIndex
 }
 
 // Load reads Slice files, and the *.ice files in and below directories. As in Ice's compilers, each file is read by
@@ -86,7 +86,7 @@ func listFiles(path string) (files []string, dir string, err error) {
 }
 
 func newDefinitions() *Definitions {
-	return &Definitions{operations: map[string][]*operation{}, classes: map[string][]*definition{anyClass.name: {anyClass}}}
+	return &Definitions{operations: map[string][]*operation{}, classes: newClassIndex()}
 }
 
 // add adds the definitions of one file and its includes.
@@ -109,8 +109,8 @@ func (s *Definitions) addOperations(of *definition) {
 }
 
 func (s *Definitions) addClass(id string, class *definition) {
-	if !slices.ContainsFunc(s.classes[id], func(c *definition) bool { return c.digest == class.digest }) {
-		s.classes[id] = append(s.classes[id], class)
+	if !slices.ContainsFunc(s.classes.byID[id], func(c *definition) bool { return c.digest == class.digest }) {
+		s.classes.byID[id] = append(s.classes.byID[id], class)
 	}
 }
 
@@ -144,13 +144,13 @@ func (s *Definitions) Only(interfaces []string) (*Definitions, error) {
 func (s *Definitions) find(name string, modeMatters bool) (*operation, error) {
 	all := s.operations[name]
 	if len(all) == 0 {
-		return nil, fmt.Errorf("the Slice definitions have no operation %.100q", name)
+		return nil, fmt.Errorf("the Slice definitions have no operation %.100q", strings.Clone(name)) // name must not escape
 	}
 	first := all[0]
 	for _, other := range all[1:] {
 		if modeMatters || other.digest != first.digest {
 			return nil, fmt.Errorf("the operation %s is ambiguous: %s (%s) and %s (%s) define it differently",
-				name, first.owner, first.at.place(), other.owner, other.at.place())
+				first.name, first.owner, first.at.place(), other.owner, other.at.place())
 		}
 	}
 	return first, nil

@@ -35,6 +35,7 @@ type definition struct {
 	forward bool // declared, but not yet defined
 
 	key, element *definition
+	entry        *definition // of a dictionary: a struct with a key and a value
 	members      members
 	parent       *definition   // of a class; nil if it has none
 	bases        []*definition // all that a class or an interface extends or implements
@@ -45,31 +46,94 @@ type definition struct {
 	ordinals    map[string]int
 	maxOrdinal  int
 
-	value any // of a constant, in the form that parseJSON returns
+	value any // of a constant: a bool, a string or a json.Number
 }
 
 // member is a data member or a parameter.
 type member struct {
-	name     string
-	of       *definition
-	tag      int // required, unless the member is optional
-	position int // in the declaration
-	fallback any // the default value, or nil
+	name      string
+	of        *definition
+	tag       int    // required, unless the member is optional
+	position  int    // in the declaration
+	fallback  []byte // the encoding of the default value, or nil
+	jsonLabel string // ,"name":
 }
 
 const required = -1
 
-// members are in the order of the encoding: the required ones as declared, and then the optional ones by tag.
-type members []member
-
-func (ms members) sort() {
-	slices.SortStableFunc(ms, func(a, b member) int { return cmp.Compare(a.tag, b.tag) })
+// members holds the data members of a type, or the parameters of an operation.
+type members struct {
+	all              []member       // in the order of the encoding: the required ones as declared, then the optional ones by tag
+	required         int            // how many
+	optionalDefaults []int          // the indexes of the optional members that have a default
+	indexes          map[string]int // by name; nil if there are so few that a search is faster
 }
 
-func (ms members) digest() [sha256.Size]byte {
+// newMembers takes members in the order of their declaration.
+func newMembers(all []member) members {
+	for i := range all {
+		all[i].position = i
+		all[i].jsonLabel = `,"` + all[i].name + `":`
+	}
+	slices.SortStableFunc(all, func(a, b member) int { return cmp.Compare(a.tag, b.tag) })
+
+	ms := members{all: all}
+	for i, m := range all {
+		if m.tag == required {
+			ms.required++
+		} else if m.fallback != nil {
+			ms.optionalDefaults = append(ms.optionalDefaults, i)
+		}
+	}
+
+	const few = 8
+	if len(all) > few {
+		ms.indexes = make(map[string]int, len(all))
+		for i, m := range all {
+			ms.indexes[m.name] = i
+		}
+	}
+	return ms
+}
+
+// find returns the index of a member.
+func (ms *members) find(name []byte) (index int, ok bool) {
+	if ms.indexes != nil {
+		index, ok = ms.indexes[string(name)]
+		return index, ok
+	}
+	for i := range ms.all {
+		if ms.all[i].name == string(name) {
+			return i, true
+		}
+	}
+	return 0, false
+}
+
+// findInherited returns the index of a member among those of a class and its bases, in the order of the encoding.
+func (d *definition) findInherited(name []byte) (index int, ok bool) {
+	for before := 0; d != nil; d = d.parent {
+		if i, ok := d.members.find(name); ok {
+			return before + i, true
+		}
+		before += len(d.members.all)
+	}
+	return 0, false
+}
+
+// names returns the names in the order of their declaration.
+func (ms *members) names() []string {
+	names := make([]string, len(ms.all))
+	for _, m := range ms.all {
+		names[m.position] = m.name
+	}
+	return names
+}
+
+func (ms *members) digest() [sha256.Size]byte {
 	var b []byte
-	for _, m := range ms {
-		b = fmt.Appendf(b, "%s %d %q %#v;", m.name, m.tag, m.of.identity(), m.fallback)
+	for _, m := range ms.all {
+		b = fmt.Appendf(b, "%s %d %q %x;", m.name, m.tag, m.of.identity(), m.fallback)
 	}
 	return sha256.Sum256(b)
 }
@@ -134,10 +198,13 @@ func (d *definition) isA(class *definition) bool {
 	return class == anyClass
 }
 
-// scalarKey reports whether the keys of a dictionary can be the keys of a JSON object.
-func (d *definition) scalarKey() bool {
-	return slices.Contains([]kind{kindBool, kindInteger, kindString, kindEnum}, d.key.kind)
+// isScalar reports whether a constant or a default value can have this type.
+func (d *definition) isScalar() bool {
+	return d.kind == kindBool || d.kind == kindInteger || d.kind == kindFloat || d.kind == kindString || d.kind == kindEnum
 }
+
+// scalarKey reports whether the keys of a dictionary can be the keys of a JSON object.
+func (d *definition) scalarKey() bool { return d.key.isScalar() && d.key.kind != kindFloat }
 
 // The first byte of an optional value holds its tag and one of these formats. The formats 0 to 3 are for values of 1, 2,
 // 4 and 8 bytes.

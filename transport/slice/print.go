@@ -1,0 +1,480 @@
+package slice
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"sync"
+	"unicode/utf8"
+
+	"floe/transport/ice/proto"
+)
+
+type printOptions struct {
+	json     bool // otherwise text
+	dialect  dialect
+	limit    int  // of the bytes to append
+	truncate bool // at the limit, instead of failing
+}
+
+// printer writes an event as JSON or as text, straight from its encoding, once its decoder has checked that.
+type printer struct {
+	printOptions
+	d     decoder
+	out   []byte
+	start int // of the event in out
+
+	parameter string // the one that is being printed
+	depth     int
+	places    []place      // of the open parameters and slices that have optional members
+	slices    []classSlice // of the open instances
+	printed   int          // instances
+	ids       int32        // the last "@id"
+}
+
+var printers = sync.Pool{New: func() any { return new(printer) }}
+
+// print appends an event to dst. After an error, it returns dst.
+func (s *Definitions) print(dst []byte, op *operation, encaps []byte, options printOptions) ([]byte, error) {
+	p := printers.Get().(*printer)
+	p.d.classes, p.d.dialect = s.classes, options.dialect
+	p.printOptions, p.out, p.start = options, dst, len(dst)
+
+	err := p.event(op, encaps)
+	if err == nil {
+		dst = p.out
+	}
+
+	if len(encaps) <= maxPooledInput {
+		p.reset()
+		printers.Put(p)
+	}
+	return dst, err
+}
+
+// reset prepares the printer for another event, and keeps its memory.
+func (p *printer) reset() {
+	p.d.reset()
+	p.out, p.places, p.slices = nil, p.places[:0], p.slices[:0]
+	p.parameter, p.depth, p.printed, p.ids = "", 0, 0, 0
+}
+
+func (p *printer) event(op *operation, encaps []byte) error {
+	if err := p.d.checkEvent(op, encaps); err != nil {
+		return fmt.Errorf("the event does not match %s::%s: %w", op.owner, op.name, err)
+	}
+
+	err := p.parameters(op)
+	if p.truncate && errors.Is(err, ErrTooLarge) {
+		p.out = append(p.out[:p.start+len(runePrefix(p.out[p.start:], p.limit))], "…"...)
+		return nil
+	}
+	if err == nil && p.dialect == forPrograms && p.printed < p.d.instances.len {
+		return fmt.Errorf("the event does not match %s::%s: it has a class instance that no value refers to", op.owner, op.name)
+	}
+	return err
+}
+
+// runePrefix returns the first n bytes of a text, or fewer so that no character is split.
+func runePrefix(text []byte, n int) []byte {
+	if n >= len(text) {
+		return text
+	}
+	for n > 0 && !utf8.RuneStart(text[n]) {
+		n--
+	}
+	return text[:max(0, n)]
+}
+
+func (p *printer) parameters(op *operation) (err error) {
+	defer catch(&err)
+	if !p.json {
+		p.write(op.name)
+	}
+	p.either("{", "(")
+	p.members(&op.parameters, p.d.in.Encoding() != proto.Encoding10, true)
+	p.either("}", ")")
+	p.checkSize()
+	return nil
+}
+
+func (p *printer) write(s string) { p.out = append(p.out, s...) }
+
+func (p *printer) writeByte(b byte) { p.out = append(p.out, b) }
+
+// either appends the first string to JSON, or the second to text.
+func (p *printer) either(inJSON, inText string) {
+	if p.json {
+		p.write(inJSON)
+	} else {
+		p.write(inText)
+	}
+}
+
+// quote starts or ends a string that needs no escaping, and that text shows bare.
+func (p *printer) quote() {
+	if p.json {
+		p.writeByte('"')
+	}
+}
+
+func (p *printer) word(s string) {
+	p.quote()
+	p.write(s)
+	p.quote()
+}
+
+// separate starts the item of a list that has the given index.
+func (p *printer) separate(index int) {
+	if index > 0 {
+		p.either(",", ", ")
+	}
+}
+
+// room returns how many more bytes fit within the limit.
+func (p *printer) room() int { return p.limit - (len(p.out) - p.start) }
+
+func (p *printer) checkSize() {
+	if p.room() < 0 {
+		p.fail(overLimit(p.limit))
+	}
+}
+
+// checkDepth fails if a value that many levels down would be too deep. The decoder's check does not cover this, because
+// a shared instance is not always shown where it is encoded.
+func (p *printer) checkDepth(levels int) {
+	if p.depth+levels > maxDepth {
+		p.fail(errTooDeep)
+	}
+}
+
+func (p *printer) fail(err error) {
+	var at path
+	if p.parameter != "" {
+		at = path{{name: p.parameter}}
+	}
+	at.failWith(err)
+}
+
+// members prints the members that are present, in the order of their declaration. first is true at the start of an
+// object. If there are optional members, it leaves the decoder anywhere among them.
+func (p *printer) members(ms *members, withOptional, first bool) {
+	if ms.required == len(ms.all) {
+		for i := range ms.all {
+			p.label(&ms.all[i], first && i == 0)
+			p.value(ms.all[i].of)
+		}
+		return
+	}
+
+	outer := len(p.places)
+	for i, at := range p.locate(ms, withOptional) {
+		p.label(at.member, first && i == 0)
+		if at.offset == unset {
+			p.write("null")
+			p.checkSize()
+		} else {
+			p.d.seek(at.offset)
+			p.value(at.member.of)
+		}
+	}
+	p.places = p.places[:outer]
+}
+
+// unset is the offset of an optional member that is shown although it is absent. No value starts there.
+const unset = 0
+
+// locate adds the places of members to the stack, and returns them in the order of their declaration.
+func (p *printer) locate(ms *members, withOptional bool) []place {
+	outer := len(p.places)
+	p.d.members(ms, withOptional, &p.places)
+	if p.dialect == forPrograms { // the encoder would fill in the default for a member that is left out
+		for _, i := range ms.optionalDefaults {
+			p.places = pushDoubling(p.places, place{&ms.all[i], unset})
+		}
+	}
+
+	places := p.places[outer:]
+	slices.SortFunc(places, func(a, b place) int {
+		return cmp.Or(cmp.Compare(a.member.position, b.member.position), cmp.Compare(b.offset, a.offset))
+	})
+	return slices.CompactFunc(places, func(a, b place) bool { return a.member == b.member })
+}
+
+func (p *printer) label(m *member, first bool) {
+	if p.depth == 0 {
+		p.parameter = m.name
+	}
+
+	switch {
+	case p.json && first:
+		p.write(m.jsonLabel[1:])
+	case p.json:
+		p.write(m.jsonLabel)
+	default:
+		if !first {
+			p.write(", ")
+		}
+		p.write(m.name)
+		p.writeByte('=')
+	}
+}
+
+func (p *printer) value(t *definition) {
+	p.checkDepth(1)
+	p.depth++
+
+	in := &p.d.in
+	switch t.kind {
+	case kindBool:
+		p.out = strconv.AppendBool(p.out, in.Bool())
+	case kindInteger:
+		p.integer(t.size, t.size == 8 && p.dialect == forPrograms)
+	case kindFloat:
+		if t.size == 4 {
+			p.float(float64(in.Float32()), 32)
+		} else {
+			p.float(in.Float64(), 64)
+		}
+	case kindString:
+		p.string(in.Bytes())
+	case kindEnum:
+		p.word(t.enumerators[in.Enum(t.maxOrdinal)])
+	case kindStruct:
+		p.writeByte('{')
+		p.members(&t.members, false, true)
+		p.writeByte('}')
+	case kindSequence:
+		p.sequence(t.element)
+	case kindDictionary:
+		p.dictionary(t)
+	case kindProxy:
+		p.proxy()
+	default:
+		p.instance(p.d.instanceOrNull())
+	}
+
+	p.checkSize()
+	p.depth--
+}
+
+func (p *printer) integer(size int, quoted bool) {
+	var n int64
+	switch size {
+	case 1:
+		n = int64(p.d.in.Byte())
+	case 2:
+		n = int64(p.d.in.Int16())
+	case 4:
+		n = int64(p.d.in.Int32())
+	default:
+		n = p.d.in.Int64()
+	}
+
+	if quoted {
+		p.quote()
+	}
+	p.out = strconv.AppendInt(p.out, n, 10)
+	if quoted {
+		p.quote()
+	}
+}
+
+func (p *printer) float(f float64, bits int) {
+	switch size := math.Abs(f); {
+	case math.IsNaN(f):
+		p.word("NaN")
+	case math.IsInf(f, 1):
+		p.word("Infinity")
+	case math.IsInf(f, -1):
+		p.word("-Infinity")
+	case size == 0 && math.Signbit(f):
+		p.write("-0.0") // some parsers read -0 as the integer 0
+	case size < 1<<24 && f == math.Trunc(f): // the same digits as below, several times faster
+		p.out = strconv.AppendInt(p.out, int64(f), 10)
+	case 1e-6 <= size && size < 1e15:
+		p.out = strconv.AppendFloat(p.out, f, 'f', -1, bits)
+	default:
+		p.out = strconv.AppendFloat(p.out, f, 'e', -1, bits)
+	}
+}
+
+// fitting returns a string or byte sequence, or if that must exceed the limit, only enough of it to do so.
+func (p *printer) fitting(data []byte) []byte {
+	if room := p.room(); len(data)-utf8.UTFMax > room {
+		return runePrefix(data, max(0, room)+utf8.UTFMax)
+	}
+	return data
+}
+
+func (p *printer) string(text []byte) {
+	if p.json {
+		p.out = appendJSONString(p.out, p.fitting(text))
+	} else {
+		p.out = strconv.AppendQuote(p.out, string(p.fitting(text)))
+	}
+}
+
+func (p *printer) proxy() {
+	if proxy := p.d.proxy(); proxy.IsNull() {
+		p.write("null")
+	} else {
+		p.string([]byte(proxy.String()))
+	}
+}
+
+func (p *printer) sequence(element *definition) {
+	if element == byteType {
+		p.bytes(p.d.in.Bytes())
+		return
+	}
+
+	p.writeByte('[')
+	for i := range p.d.in.Size() {
+		p.separate(i)
+		p.value(element)
+	}
+	p.writeByte(']')
+}
+
+func (p *printer) bytes(data []byte) {
+	data = data[:min(len(data), max(0, p.room()))] // more would only exceed the limit further
+	if p.json {
+		p.quote()
+		p.out = base64.StdEncoding.AppendEncode(p.out, data)
+		p.quote()
+	} else {
+		p.write("hex:")
+		p.out = hex.AppendEncode(p.out, data)
+	}
+}
+
+func (p *printer) dictionary(t *definition) {
+	if !t.scalarKey() {
+		p.sequence(t.entry)
+		return
+	}
+
+	p.writeByte('{')
+	for i := range p.d.in.Size() {
+		p.separate(i)
+		p.key(t.key)
+		p.either(":", ": ")
+		p.value(t.element)
+	}
+	p.writeByte('}')
+}
+
+func (p *printer) key(t *definition) {
+	switch t.kind {
+	case kindInteger:
+		p.integer(t.size, true)
+	case kindBool:
+		p.word(strconv.FormatBool(p.d.in.Bool()))
+	default:
+		p.value(t)
+	}
+}
+
+// classSlice is where the members of one class are.
+type classSlice struct {
+	class  *definition
+	flags  byte
+	offset int32
+	table  table
+}
+
+// instance prints an instance's type and members the first time, and after that a reference to it.
+func (p *printer) instance(v *instance) {
+	if v == nil {
+		p.write("null")
+		return
+	}
+	p.checkDepth(1)
+	if v.printed {
+		p.either(`{"@ref":`, "{@ref=")
+		p.out = strconv.AppendInt(p.out, int64(v.id), 10)
+		p.writeByte('}')
+		return
+	}
+	v.printed = true
+	p.printed++
+
+	p.either(`{"@type":"`, `{@type="`)
+	p.write(v.class.name)
+	p.writeByte('"')
+	if v.references > 1 {
+		p.ids++
+		v.id = p.ids
+		p.either(`,"@id":`, ", @id=")
+		p.out = strconv.AppendInt(p.out, int64(v.id), 10)
+	}
+
+	d := &p.d
+	resume, outer, entries := d.in.Offset(), d.table, d.tables.len
+	d.seek(int(v.start))
+	if v.sliced {
+		p.unknownSlices(v)
+	}
+	p.knownSlices(v)
+	p.writeByte('}')
+
+	d.seek(resume)
+	d.table = outer
+	d.tables.truncate(entries)
+}
+
+// unknownSlices lists the classes whose members cannot be shown, and leaves the decoder after their slices.
+func (p *printer) unknownSlices(v *instance) {
+	p.checkDepth(2)
+	p.either(`,"@sliced":[`, ", @sliced=[")
+
+	d := &p.d
+	for i := 0; d.in.Offset() < int(v.end); i++ {
+		start := d.in.Offset()
+		flags := d.in.Byte()
+		id := d.typeID(flags)
+		if id.class != nil {
+			d.seek(start)
+			break
+		}
+
+		p.separate(i)
+		p.string(d.nameOf(id))
+		p.checkSize()
+		d.sizedSlice(flags)
+	}
+	p.writeByte(']')
+}
+
+// knownSlices prints the members of an instance. Those of the base class come first, although they are encoded last.
+func (p *printer) knownSlices(v *instance) {
+	d, outer := &p.d, len(p.slices)
+	for class := v.class; class != nil && d.in.Offset() < int(v.end); class = class.parent {
+		s := classSlice{class: class, flags: d.in.Byte()}
+		d.skipTypeID(s.flags)
+		if s.flags&hasSize != 0 {
+			var members span
+			members, s.table = d.sizedSlice(s.flags)
+			s.offset = members.start
+		} else {
+			s.offset = int32(d.in.Offset())
+			if class.parent != nil {
+				d.checkSlice(s.flags, class)
+			}
+		}
+		p.slices = append(p.slices, s)
+	}
+
+	for _, s := range slices.Backward(p.slices[outer:]) {
+		d.seek(int(s.offset))
+		d.table = s.table
+		p.members(&s.class.members, s.flags&hasOptional != 0, false)
+	}
+	p.slices = p.slices[:outer]
+}
