@@ -35,7 +35,7 @@ func (t *Table) TopicEntries() iter.Seq[*Entry] {
 			}
 			for _, r := range s.all() {
 				for _, e := range r.entries {
-					if slices.ContainsFunc(e.Groups, containsTopic) && !yield(e) {
+					if e.LeadsToTopic() && !yield(e) {
 						return
 					}
 				}
@@ -43,6 +43,17 @@ func (t *Table) TopicEntries() iter.Seq[*Entry] {
 		}
 	}
 }
+
+// HasTopics reports whether any entry leads to a topic.
+func (t *Table) HasTopics() bool {
+	for range t.TopicEntries() {
+		return true
+	}
+	return false
+}
+
+// LeadsToTopic reports whether one of the entry's groups has a topic. It is false for a nil entry.
+func (e *Entry) LeadsToTopic() bool { return e != nil && slices.ContainsFunc(e.Groups, containsTopic) }
 
 func containsTopic(group []string) bool {
 	return slices.ContainsFunc(group, func(member string) bool {

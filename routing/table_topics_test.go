@@ -40,4 +40,8 @@ func TestTopicEntriesYieldsOnlyEntriesWithATopic(t *testing.T) {
 	if got := slices.Collect(s.Table.TopicEntries()); len(got) != 1 || got[0].String() != "mse|100,s:1|-1|a:1;topic:A" {
 		t.Errorf("got %v", got)
 	}
+	var noTable *Table
+	if !s.Table.HasTopics() || noTable.HasTopics() || s.Table.Lookup(102, -1, Sender{}).LeadsToTopic() {
+		t.Error("want topics in the table, but none without a table or an entry")
+	}
 }

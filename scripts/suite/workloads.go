@@ -111,7 +111,8 @@ func (r *run) createWorkloads() {
 		r.nats = &workload.NATS{Log: r.log, Records: r.natsLog, Nodes: r.nodes, Rate: r.options.Rate}
 	}
 	if chosen.has(relay) {
-		r.relay = &workload.Relay{Log: r.log, Records: r.relayLog, Nodes: r.nodes, Host: r.clientHost(), Rate: r.options.Rate}
+		r.relay = &workload.Relay{Log: r.log, Records: r.relayLog, Nodes: r.nodes, Host: r.clientHost(), Rate: r.options.Rate,
+			FixedRoutes: r.options.OtherBinary != ""}
 	}
 	if chosen.has(federation) {
 		r.federation = r.newFederation()

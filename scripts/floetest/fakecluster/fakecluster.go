@@ -128,6 +128,9 @@ func (*Cluster) Alive(string) bool { return true }
 // ID returns "n1".
 func (*Cluster) ID() string { return "n1" }
 
+// LeaderID returns the node's own id.
+func (c *Cluster) LeaderID() string { return c.ID() }
+
 // Call fails, because no other node runs.
 func (*Cluster) Call(context.Context, string, string, []byte) ([]byte, error) {
 	return nil, errors.New("no other node runs")

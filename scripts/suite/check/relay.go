@@ -9,6 +9,8 @@ import (
 const (
 	RelaySink  = "the application"
 	RelayTopic = "the topic's subscriber"
+	// relayEither stands for one of the two, whichever the sender's table has named.
+	relayEither = "the application or the topic's subscriber"
 )
 
 // The message types of the relay workload.
@@ -16,6 +18,7 @@ const (
 	TypeRelayed = 1002 // reaches RelaySink through the relay
 	TypeToTopic = 1003 // reaches RelayTopic
 	TypeToBoth  = 1004 // reaches RelaySink directly, and RelayTopic
+	TypeMoving  = 1005 // reaches either RelaySink or RelayTopic, because its route keeps changing
 )
 
 // relayReceivers lists the receivers of each type.
@@ -23,6 +26,7 @@ var relayReceivers = map[int32][]string{
 	TypeRelayed: {RelaySink},
 	TypeToTopic: {RelayTopic},
 	TypeToBoth:  {RelaySink, RelayTopic},
+	TypeMoving:  {relayEither},
 }
 
 // RelayRecord is one line of relay.jsonl: a send, or an arrival if Receiver is set.
@@ -97,7 +101,7 @@ func Relay(records []RelayRecord, faults []Fault) Verdict {
 func checkReceivers(v *Verdict, sent RelayRecord, reached []string) (missing []string) {
 	missing = slices.Clone(relayReceivers[sent.Type])
 	for _, receiver := range reached {
-		i := slices.Index(missing, receiver)
+		i := slices.IndexFunc(missing, func(due string) bool { return due == receiver || due == relayEither })
 		if i < 0 {
 			v.addViolation("%s, reached %s again or against its route", sent.describe(), receiver)
 			continue

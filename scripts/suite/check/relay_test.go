@@ -18,10 +18,14 @@ func TestRelayRequiresEachCopyOnceUnlessAFaultIsNear(t *testing.T) {
 		want    check.Result
 		losses  map[string]int
 	}{
-		"relayed":           {mtype: check.TypeRelayed, reached: []string{sink}, want: check.Kept},
-		"both copies":       {mtype: check.TypeToBoth, reached: []string{topic, sink}, want: check.Kept},
-		"twice":             {mtype: check.TypeToTopic, reached: []string{topic, topic}, faults: kill, want: check.Broken},
-		"against its route": {mtype: check.TypeToTopic, reached: []string{topic, sink}, want: check.Broken},
+		"relayed":             {mtype: check.TypeRelayed, reached: []string{sink}, want: check.Kept},
+		"both copies":         {mtype: check.TypeToBoth, reached: []string{topic, sink}, want: check.Kept},
+		"twice":               {mtype: check.TypeToTopic, reached: []string{topic, topic}, faults: kill, want: check.Broken},
+		"against its route":   {mtype: check.TypeToTopic, reached: []string{topic, sink}, want: check.Broken},
+		"by the former route": {mtype: check.TypeMoving, reached: []string{sink}, want: check.Kept},
+		"by the new route":    {mtype: check.TypeMoving, reached: []string{topic}, want: check.Kept},
+		"by both routes":      {mtype: check.TypeMoving, reached: []string{topic, sink}, want: check.Broken},
+		"by neither route":    {mtype: check.TypeMoving, want: check.Broken, losses: map[string]int{"no fault explains it": 1}},
 		"one copy lost": {mtype: check.TypeToBoth, reached: []string{sink}, want: check.Broken,
 			losses: map[string]int{"no fault explains it": 1}},
 		"lost in a planned step": {mtype: check.TypeToTopic, faults: planned("n2", 29, 31), want: check.Broken,

@@ -21,7 +21,7 @@ import (
 )
 
 // Relay is the workload that sends RMR messages through the nodes, to the relay and to a topic. Each node's host has a
-// sender, which requests its table from that node and sends by it. The table never changes, except for the nodes in it.
+// sender, which requests its table from that node and sends by it. Meanwhile one route keeps moving to and from the topic.
 type Relay struct {
 	// Log is the history, and Records takes the values of [check.RelayRecord].
 	Log, Records *history.Log
@@ -30,16 +30,21 @@ type Relay struct {
 	Host string
 	// Rate is the number of messages a second from each sender, or 0 for the default.
 	Rate int
+	// FixedRoutes keeps the route from moving, for older releases, which lose messages then.
+	FixedRoutes bool
 
 	sink       *rmrapp.App
 	subscriber *ice.Server
 	senders    []*rmrapp.App
 	number     atomic.Uint64
+	movingID   atomic.Int32 // the subscription id of the messages of check.TypeMoving
 }
 
 const (
 	relayTopic = "relay"
 	relayPace  = 50 * time.Millisecond
+	// movePause is the time between two moves of the route.
+	movePause = 700 * time.Millisecond
 )
 
 var relayTypes = []int32{check.TypeRelayed, check.TypeToTopic, check.TypeToBoth}
@@ -105,7 +110,8 @@ func (w *Relay) loadRoutes(ctx context.Context) error {
 		fmt.Sprintf("mse|%d|-1|%s\n", check.TypeRelayed, w.sink.ID()) +
 		fmt.Sprintf("mse|%d|-1|%s\n", check.TypeToTopic, topic) +
 		fmt.Sprintf("mse|%d|-1|%s;%s\n", check.TypeToBoth, w.sink.ID(), topic) +
-		"newrt|end|3\n"
+		fmt.Sprintf("mse|%d|-1|%s\n", check.TypeMoving, w.sink.ID()) +
+		"newrt|end|4\n"
 	if _, err := c.LoadRoutes(ctx, table, nil); err != nil {
 		return err
 	}
@@ -130,7 +136,7 @@ func (w *Relay) startSender(ctx context.Context, n Node) error {
 	})
 }
 
-// Run sends each type in turn until ctx is done.
+// Run sends each type in turn, and moves the route, until ctx is done.
 func (w *Relay) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -140,20 +146,49 @@ func (w *Relay) Run(ctx context.Context) {
 		all.Go(func() {
 			turn := 0
 			pace(ctx, interval, func() {
-				w.send(n, w.senders[i], relayTypes[turn%len(relayTypes)])
+				w.send(n, w.senders[i], relayTypes[turn%len(relayTypes)], proto.NoSubID)
+				if turn%len(relayTypes) == 0 {
+					w.send(n, w.senders[i], check.TypeMoving, w.movingID.Load())
+				}
 				turn++
 			})
 		})
 	}
+	if !w.FixedRoutes {
+		all.Go(func() { w.moveRoute(ctx) })
+	}
 }
 
-func (w *Relay) send(n Node, sender *rmrapp.App, mtype int32) {
+// moveRoute leads the messages of check.TypeMoving to the topic and back until ctx is done. Each round has a new
+// subscription id, because a node would still know the topic from the previous round's table.
+func (w *Relay) moveRoute(ctx context.Context) {
+	for ctx.Err() == nil {
+		id := w.movingID.Add(1)
+		n := w.Nodes[int(id)%len(w.Nodes)]
+		w.updateRoute(ctx, n, fmt.Sprintf("mse|%d|%d|topic:%s", check.TypeMoving, id, relayTopic))
+		w.updateRoute(ctx, n, fmt.Sprintf("del|%d|%d", check.TypeMoving, id))
+	}
+}
+
+// updateRoute loads one record, and then pauses.
+func (w *Relay) updateRoute(ctx context.Context, n Node, record string) {
+	ctx, cancel := context.WithTimeout(ctx, movePause)
+	defer cancel()
+	c := newClient(n)
+	defer c.Close()
+
+	// The node may be down. The check accepts either route, so the outcome does not matter.
+	_, _ = c.LoadRoutes(ctx, "updatert|start\n"+record+"\nupdatert|end|1\n", nil)
+	<-ctx.Done()
+}
+
+func (w *Relay) send(n Node, sender *rmrapp.App, mtype, subID int32) {
 	ctx, cancel := context.WithTimeout(uncancelled, Patience)
 	defer cancel()
 
 	r := check.RelayRecord{Number: w.number.Add(1), Node: n.Name, Type: mtype}
 	r.Start = w.Records.Now()
-	sent := sender.Send(ctx, proto.Message{Type: mtype, SubID: proto.NoSubID, Payload: strconv.AppendUint(nil, r.Number, 10)})
+	sent := sender.Send(ctx, proto.Message{Type: mtype, SubID: subID, Payload: strconv.AppendUint(nil, r.Number, 10)})
 	r.End = w.Records.Now()
 	if sent.Err != nil {
 		r.Error = sent.Err.Error()

@@ -20,6 +20,10 @@ type Cluster interface {
 	View() *fsm.View
 	// Changed returns a channel that is closed at the state's next change.
 	Changed() <-chan struct{}
+	// Read waits until the local replica has every committed change.
+	Read(ctx context.Context) (*fsm.View, error)
+	// LeaderID returns the id of the leader, or "" if this node knows none.
+	LeaderID() string
 	ID() string
 	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
 	Handle(method string, handler func(ctx context.Context, from string, body []byte) ([]byte, error))

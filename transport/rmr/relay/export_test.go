@@ -11,3 +11,6 @@ func (r *Relay) SetDial(dial func(ctx context.Context, network, address string) 
 		return dial(ctx, network, address)
 	}
 }
+
+// FormerTables returns the number of replaced tables that the relay keeps.
+func (r *Relay) FormerTables() int { return len(r.current.Load().former) }

@@ -31,6 +31,7 @@ type router struct {
 	peer        peerIdentity
 	authorizer  auth.Authorizer
 	access      *auth.Session // of the last sender to a topic
+	pauses      catchUpPauses
 
 	// State of the message being routed.
 	snap    *snapshot
@@ -130,8 +131,18 @@ func (t *router) originOf(key originKey) *origin {
 	return o
 }
 
+// lookUp returns the current message's entry in a table, or nil.
+func (t *router) lookUp(table *routing.Table) *routing.Entry {
+	return table.Lookup(t.msg.Type, t.msg.SubID, t.origin.Sender)
+}
+
 func (t *router) byEntry() (Reason, bool) {
-	e := t.snap.table.Lookup(t.msg.Type, t.msg.SubID, t.origin.Sender)
+	var e *routing.Entry
+	if t.mode == topicsOnly {
+		e = t.topicEntry()
+	} else {
+		e = t.lookUp(t.snap.table)
+	}
 	if e == nil {
 		return NoEntry, false
 	}

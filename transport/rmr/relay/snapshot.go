@@ -3,6 +3,7 @@ package relay
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"floe/cluster/wake"
 	"floe/fsm"
@@ -15,6 +16,7 @@ import (
 type snapshot struct {
 	version uint64
 	table   *routing.Table
+	former  formerTables
 	meids   *routing.MEIDMap
 	owners  func() []string // of the MEIDs; the list is built on first use
 	apps    *apps
@@ -32,8 +34,15 @@ func compile(v *fsm.View, old *snapshot) *snapshot {
 	if known == nil || !sameSlice(v.Apps, old.listed) {
 		known = compileApps(v.Apps, known)
 	}
+
+	now := time.Now()
+	former := old.former.withoutExpired(now)
+	if state.Table != old.table {
+		former = former.with(old.table, now)
+	}
+
 	return &snapshot{
-		version: v.TableVersion(), table: state.Table, meids: meids,
+		version: v.TableVersion(), table: state.Table, former: former, meids: meids,
 		dead: v.Distribution.Dead, apps: known, listed: v.Apps, nodes: compileNodes(v.Members, old.nodes),
 		grants: v.Grants,
 		owners: sync.OnceValue(func() []string {
@@ -63,13 +72,16 @@ func (r *Relay) newest() *snapshot {
 	return r.current.Load()
 }
 
-// watch keeps the snapshot current even while no messages arrive.
+// watch keeps the snapshot current even while no messages arrive, and drops the former tables as they expire.
 func (r *Relay) watch() {
-	for {
+	for r.ctx.Err() == nil {
 		changed := r.cfg.Cluster.Changed()
 		r.update()
-		if !wake.On(r.ctx, changed) {
-			return
+
+		if former := r.current.Load().former; len(former) > 0 {
+			wake.After(r.ctx, formerTableAge-time.Since(former[0].replacedAt), changed)
+		} else {
+			wake.On(r.ctx, changed)
 		}
 	}
 }
@@ -84,7 +96,7 @@ func (r *Relay) update() {
 		s.apps.indexed() // build the index here instead of on the data path
 	}
 	r.current.Store(s)
-	if s.table != old.table {
+	if s.table != old.table || len(s.former) < len(old.former) {
 		r.turns.Prune(s.table)
 		r.topicTurns.Prune(s.table)
 		r.routes.prune(s.table)
