@@ -117,3 +117,12 @@ func isEndpoint(member string) bool {
 	_, topic := routing.Topic(member)
 	return !topic
 }
+
+// TablesNameNodes reports whether the tables of apps lead to the listeners of nodes, for the relay or for topics.
+func TablesNameNodes(v *fsm.View) bool {
+	if len(v.Apps) == 0 || v.Distribution.Standby {
+		return false
+	}
+	relay := v.Distribution.Relay
+	return relay.All || len(relay.Except) > 0 || v.Routes.State().Table.HasTopics()
+}

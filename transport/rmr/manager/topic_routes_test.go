@@ -41,3 +41,26 @@ func TestRouteToATopicIsAProblemOnlyIfAnAppsTableLacksIt(t *testing.T) {
 		}
 	}
 }
+
+func TestTablesNameNodesOnlyForTheRelayOrATopic(t *testing.T) {
+	app := fsm.RegisterApp{Name: "s:1", Node: "n1"}
+	for name, c := range map[string]struct {
+		route string
+		ops   []fsm.Op
+		want  bool
+	}{
+		"an endpoint":      {route: "a:1", ops: []fsm.Op{app}},
+		"a topic":          {route: "a:1;topic:A", ops: []fsm.Op{app}, want: true},
+		"the relay":        {route: "a:1", ops: []fsm.Op{app, fsm.SetRelay{On: true}}, want: true},
+		"one relayed type": {route: "a:1", ops: []fsm.Op{app, fsm.SetRelay{On: true, MType: new(int32(100))}}, want: true},
+		"no app":           {route: "topic:A"},
+		"standby":          {route: "topic:A", ops: []fsm.Op{app, fsm.SetStandby{On: true}}},
+	} {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|"+c.route)
+		g.must(t, c.ops...)
+		if got := TablesNameNodes(g.View()); got != c.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}

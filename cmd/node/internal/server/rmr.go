@@ -171,8 +171,8 @@ func (n *Node) stopRMR(ctx context.Context) {
 		n.log.Warn("nbi shutdown timed out", "error", err)
 	}
 
-	if hasOtherNodes(n.cluster.View(), n.cluster.ID()) {
-		awaitSenders(ctx, n.relay.Stats)
+	if v := n.cluster.View(); hasOtherNodes(v, n.cluster.ID()) {
+		awaitSenders(ctx, n.relay.Stats, manager.TablesNameNodes(v))
 	}
 	if err := n.relay.Shutdown(ctx); err != nil {
 		n.log.Warn("messages were still queued", "dropped", n.relay.Stats().Total.Dropped[relay.Stopped], "error", err)

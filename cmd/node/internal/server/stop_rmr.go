@@ -26,7 +26,10 @@ func hasOtherNodes(v *fsm.View, self string) bool {
 // awaitSenders waits until RMR applications have stopped sending to this node. Silence is the only sign that their new
 // tables have arrived: the library keeps its connections open, and a mute application acknowledges nothing. A third of
 // the time before ctx's deadline is left for the messages that are still queued.
-func awaitSenders(ctx context.Context, stats func() relay.Stats) {
+//
+// If named is set, the applications' tables may name this node. It then waits even without a connection, because a table
+// from just before the stop may still be on its way to a sender.
+func awaitSenders(ctx context.Context, stats func() relay.Stats, named bool) {
 	limit := maxSenderWait
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)*2/3)
@@ -36,7 +39,7 @@ func awaitSenders(ctx context.Context, stats func() relay.Stats) {
 
 	connections, received := inboundTraffic(stats())
 	silentSince := time.Now()
-	for connections > 0 && time.Since(silentSince) < senderSilence && wake.After(ctx, senderPoll) {
+	for (named || connections > 0) && time.Since(silentSince) < senderSilence && wake.After(ctx, senderPoll) {
 		before := received
 		connections, received = inboundTraffic(stats())
 		if received != before {

@@ -19,11 +19,13 @@ func TestStopWaitsUntilRMRSendersAreSilent(t *testing.T) {
 	const ms = time.Millisecond
 	for name, test := range map[string]struct {
 		connections int
+		named       bool
 		sendsFor    time.Duration
 		timeout     time.Duration
 		want        time.Duration
 	}{
 		"no connection":             {timeout: 5 * time.Second},
+		"a table on its way":        {named: true, timeout: 5 * time.Second, want: time.Second},
 		"an idle sender":            {connections: 1, timeout: 5 * time.Second, want: time.Second},
 		"a sender that moves":       {connections: 1, sendsFor: 600 * ms, timeout: 5 * time.Second, want: 1600 * ms},
 		"a sender that cannot move": {connections: 1, sendsFor: time.Hour, timeout: time.Minute, want: 3 * time.Second},
@@ -39,7 +41,7 @@ func TestStopWaitsUntilRMRSendersAreSilent(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), test.timeout)
 			defer cancel()
 
-			awaitSenders(ctx, stats)
+			awaitSenders(ctx, stats, test.named)
 			if took := time.Since(begun); took != test.want {
 				t.Errorf("%s: waited %s, want %s", name, took, test.want)
 			}
