@@ -52,8 +52,10 @@ type Config struct {
 	// Complete sends each route change as a full table, which keeps an app's stash file usable as a seed. A full table
 	// restarts round robin, and can crash a library older than release 4.9.2 while a send is waiting.
 	Complete bool
-	// KnownOnly ignores the requests of apps that are neither in the RIC inventory nor listeners, which therefore keep
-	// their seed tables.
+	// RIC reports that this node has a RIC's configuration, which the state may not have yet. In a RIC, unregistered xApps
+	// keep their seed tables.
+	RIC bool
+	// KnownOnly ignores the requests of all apps that are neither in the RIC inventory nor listeners, whatever their names.
 	KnownOnly bool
 	// Standby puts the cluster into standby at the start, unless it was ever switched or already serves apps.
 	Standby bool
@@ -76,6 +78,8 @@ type Config struct {
 	WriteTimeout time.Duration
 	// Dial connects to an app. If nil, a [resolve.Dialer] is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Resolve looks up the host name of an app. If nil, [resolve.IP] is used.
+	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 	// Observer is the node's observer of reachability. If nil, the Manager has its own, which uses Dial.
 	Observer *reach.Observer
 	// DialTimeout limits connecting to one address of an app, 3 s if zero.
@@ -114,6 +118,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Dial == nil {
 		c.Dial = new(resolve.Dialer).DialContext
+	}
+	if c.Resolve == nil {
+		c.Resolve = resolve.IP
 	}
 	if c.Observer == nil {
 		c.Observer = &reach.Observer{Dial: c.Dial}

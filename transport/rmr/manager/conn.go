@@ -3,6 +3,7 @@ package manager
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"sync"
@@ -36,6 +37,8 @@ type conn struct {
 	nc     net.Conn
 	done   chan struct{} // closed when the reader has stopped
 	app    string        // the app that requested on this connection; used only by the reader
+	// peerClosed is set before done closes, if the peer has closed the connection in order. A reset may be a firewall's.
+	peerClosed bool
 
 	mu       sync.Mutex
 	owner    *driver // receives the acknowledgements
@@ -44,6 +47,7 @@ type conn struct {
 	pending  pendingAcks
 	settled  wake.Signal // a table has been acknowledged
 	closing  *time.Timer // set from a release until a session takes the connection
+	ignored  *ignoredRequest
 }
 
 // connNumbers numbers the connections.
@@ -70,6 +74,12 @@ func (c *conn) setOwner(d *driver) {
 	c.closing = nil
 }
 
+func (c *conn) isOwned() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.owner != nil
+}
+
 // read handles messages until the connection closes. It must never block on anything but the socket. Otherwise the
 // socket could fill up, and an app that once fails to write an acknowledgement never acknowledges again.
 func (c *conn) read() {
@@ -89,6 +99,7 @@ func (c *conn) read() {
 			err = proto.Parse(frame, &m)
 		}
 		if err != nil {
+			c.peerClosed = errors.Is(err, io.EOF)
 			c.countBadInput(err)
 			return
 		}

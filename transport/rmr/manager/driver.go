@@ -84,7 +84,7 @@ func (d *driver) wait(timer <-chan time.Time) event {
 	case a := <-d.acks:
 		return a
 	case <-closed:
-		return connLost{}
+		return connLost{closedByPeer: d.session.conn.peerClosed}
 	case r := <-d.dials:
 		d.dials = nil
 		return r
@@ -194,6 +194,8 @@ func (d *driver) perform(a action) {
 		m.acks.withdraw(name, a.serial)
 	case forgetApp:
 		m.spawn(func() { m.forget(name, a.op, a.presentSince) })
+	case vacateApp:
+		m.ended.add(a.ref)
 	case requestResend:
 		m.requestResend(a.app)
 	case handOver:

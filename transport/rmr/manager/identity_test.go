@@ -57,6 +57,13 @@ func startServed(t *testing.T, manager string, change ...func(*rmrapp.Config)) *
 	return a
 }
 
+// vanish stops an app whose address then stays silent until reuse is called, so that nothing proves its end.
+func vanish(t *testing.T, a *rmrapp.App) (reuse func()) {
+	reuse = memnet.Of(t).Blackhole(a.ControlAddress())
+	a.Close()
+	return reuse
+}
+
 func wantStates(t *testing.T, m *testManager, want ...string) {
 	t.Helper()
 	var got []string
@@ -133,11 +140,12 @@ func TestSuccessorAtAnAddressKeepsItsOwnEntries(t *testing.T) {
 			g.load(t, "mse|100|-1|logger:1", "mse|100,rc:4560|-1|own:1", "mse|100,kpi:4570|-1|own:1")
 			m := serve(t, g)
 			startServed(t, m.address, onHost(t, "rc", "10.0.0.2")).Close()
-			startServed(t, m.address, onHost(t, "kpi", "10.0.0.1")).Close()
+			reuse := vanish(t, startServed(t, m.address, onHost(t, "kpi", "10.0.0.1")))
 			time.Sleep(10 * time.Second)
 
 			successor := start(t, m.address, onHost(t, "rc", "10.0.0.1"), c.change)
 			successor.SetAnswer(c.answer)
+			reuse()
 			time.Sleep(10 * time.Second)
 			for range 60 {
 				wantRoute(t, successor, "own:1")
@@ -148,7 +156,7 @@ func TestSuccessorAtAnAddressKeepsItsOwnEntries(t *testing.T) {
 	}
 }
 
-func TestStoppedAppAsksItsSuccessorOnceAndExpires(t *testing.T) {
+func TestVanishedAppAsksItsSuccessorOnceAndExpires(t *testing.T) {
 	for name, c := range map[string]struct {
 		complete, oldLibrary bool
 		tables, queries      uint64
@@ -161,10 +169,12 @@ func TestStoppedAppAsksItsSuccessorOnceAndExpires(t *testing.T) {
 			g := newFakeNode(t)
 			g.load(t, "mse|100|-1|a:1")
 			m := serve(t, g, func(cfg *Config) { cfg.Expire, cfg.Complete = 5*time.Minute, c.complete })
-			startServed(t, m.address, onHost(t, "kpi", "10.0.0.1")).Close()
+			reuse := vanish(t, startServed(t, m.address, onHost(t, "kpi", "10.0.0.1")))
 			time.Sleep(10 * time.Second)
 
-			rc := startServed(t, m.address, onHost(t, "rc", "10.0.0.1"), func(cfg *rmrapp.Config) { cfg.NoDeltaAck = c.oldLibrary })
+			rc := start(t, m.address, onHost(t, "rc", "10.0.0.1"), func(cfg *rmrapp.Config) { cfg.NoDeltaAck = c.oldLibrary })
+			reuse()
+			time.Sleep(15 * time.Second)
 			wantStates(t, m, "kpi:4560 unreachable", "rc:4560 current")
 			if got := m.Apps()[0].Error; got != "unreachable: rc:4560 answers at 10.0.0.1:4561" {
 				t.Errorf("error = %q", got)

@@ -25,7 +25,13 @@ func isKnown(v *fsm.View, name string, control []string) bool {
 
 // unwanted reports whether the session must not dial its app, which may have restarted on its seed file.
 func (s *session) unwanted(in *inputs) bool {
-	return s.cfg.KnownOnly && !s.listenOnly && !isKnown(in.view, s.name, s.control)
+	if s.listenOnly {
+		return false
+	}
+	if s.cfg.KnownOnly {
+		return !isKnown(in.view, s.name, s.control)
+	}
+	return len(in.app.Vacated) > 0 && s.cfg.isUnregisteredXApp(in.view, s.name, s.control)
 }
 
 // noteUndeployed records the apps that have left the inventory between two views. Every node does so, because any may
@@ -40,7 +46,7 @@ func (m *Manager) noteUndeployed(old, v *fsm.View) {
 		}
 	}
 	for _, a := range v.Apps {
-		if !isKnown(v, a.Name, a.Control) && isKnown(old, a.Name, a.Control) {
+		if !isKnown(v, a.Name, a.Addresses()) && isKnown(old, a.Name, a.Addresses()) {
 			m.undeployed.Store(refOf(a), true)
 		}
 	}
@@ -52,7 +58,7 @@ func refOf(a fsm.App) fsm.AppRef { return fsm.AppRef{Name: a.Name, Serial: a.Ser
 // this node, only the inventory's exceptions show that.
 func (m *Manager) wasUndeployed(v *fsm.View, a fsm.App) bool {
 	_, seen := m.undeployed.Load(refOf(a))
-	endpoints := appaddr.Endpoints(a)
+	endpoints := appaddr.Endpoints(fsm.App{Name: a.Name, Control: a.Addresses()})
 	return seen || slices.ContainsFunc(v.Routes.Facts.Exceptions(), func(e derive.Exception) bool {
 		undeployment := e.Item.Kind == derive.XAppItem || e.State == derive.Orphaned
 		return undeployment && slices.Contains(endpoints, e.Item.Endpoint)
@@ -90,7 +96,7 @@ func (m *Manager) codedWarnings() (all finding.List) {
 		all.Add(finding.Advice, "--rtg-standby is ignored, because the cluster already served RMR applications; "+
 			"run floe routes standby on to stop sending tables")
 	}
-	inRIC := !v.Routes.Facts.Config().Empty()
+	inRIC := m.cfg.inRIC(v)
 	var unregistered, forgotten, doubtful, sharing, displaced []string
 	sharesPort := sharingControlPort(v.Apps)
 	for _, a := range v.Apps {
@@ -101,7 +107,7 @@ func (m *Manager) codedWarnings() (all finding.List) {
 		if d == nil || !d.status.Load().connected {
 			continue
 		}
-		if inRIC && !m.cfg.KnownOnly && !a.Dialed && !isKnown(v, a.Name, a.Control) && !m.wasUndeployed(v, a) {
+		if inRIC && !m.cfg.KnownOnly && !a.Dialed && !isKnown(v, a.Name, a.Addresses()) && !m.wasUndeployed(v, a) {
 			unregistered = append(unregistered, a.Name)
 		}
 		if hasForgottenSubscription(v, a) {
@@ -118,6 +124,8 @@ func (m *Manager) codedWarnings() (all finding.List) {
 		all.Add(finding.Advice, "RMR applications that are not registered with appmgr got the platform's table in place of their "+
 			"seed files; register them, or set --rtg-known-only and restart them: "+brief.Join(unregistered, ", "))
 	}
+	m.reportIgnored(v, &all)
+	m.reportEnded(v, &all)
 	if len(forgotten) > 0 {
 		all.Add(finding.Advice, "xApps are running, but their forgotten subscriptions have no routes; "+
 			"let them register or subscribe again: "+brief.Join(forgotten, ", "))

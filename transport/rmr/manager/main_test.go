@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -44,12 +45,15 @@ func newFakeNode(t testing.TB) *fakeNode { return newFakeCluster(t, 1) }
 func newFakeCluster(t testing.TB, nodes int) *fakeNode {
 	g := &fakeNode{Cluster: fakecluster.New(fsm.New(fsm.Config{}))}
 	g.must(t, fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: fsm.ProgramVersion})
-	var servers []raft.Server
-	for i := range nodes {
-		servers = append(servers, raft.Server{ID: raft.ServerID(fmt.Sprint("n", i+1))})
-	}
-	g.StoreConfiguration(g.View().Index+1, raft.Configuration{Servers: servers})
+	g.StoreConfiguration(g.View().Index+1, configurationOf(nodes))
 	return g
+}
+
+func configurationOf(nodes int) (c raft.Configuration) {
+	for i := range nodes {
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(fmt.Sprint("n", i+1))})
+	}
+	return c
 }
 
 var errNoQuorum = errors.New("no quorum")
@@ -156,7 +160,7 @@ func serveOn(t testing.TB, g Cluster, address string, change ...func(*Config)) *
 	t.Helper()
 	// The lease is long, so that it does not expire on a slow machine, and so that nodes which a test lists but does
 	// not run are not marked as dead.
-	cfg := Config{Cluster: g, Lease: time.Minute, DeltaTimeout: time.Minute, Dial: dialLoopback}
+	cfg := Config{Cluster: g, Lease: time.Minute, DeltaTimeout: time.Minute, Dial: dialLoopback, Resolve: resolveOnlyIPs}
 	if n := memnet.Of(t); n != nil {
 		cfg.Dial, cfg.sendQueue = n.DialContext, memoryQueue{}
 	}
@@ -204,6 +208,12 @@ func dialLoopback(ctx context.Context, network, address string) (net.Conn, error
 		return nil, syscall.ECONNREFUSED // the address may belong to a node that the developer is running
 	}
 	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+// resolveOnlyIPs keeps the made-up names of tests from the resolver.
+func resolveOnlyIPs(_ context.Context, host string) ([]netip.Addr, error) {
+	ip, err := netip.ParseAddr(host)
+	return []netip.Addr{ip}, err
 }
 
 // caughtUp waits until the snapshot reflects the current state.

@@ -45,6 +45,7 @@ type Manager struct {
 	lease         lease
 	tracker       *leaseTracker
 	acks          ackQueue
+	ended         endedQueue
 	cache         *contentCache
 	snapshot      atomic.Pointer[snapshot] // nil until there is a table
 	snapshotIndex atomic.Uint64            // snapshot was built from a view of at least this log index
@@ -89,6 +90,7 @@ func New(cfg Config) *Manager {
 		turns:   make(turnstile, sessionsPerTurn),
 		storing: make(chan struct{}, 1), standby: standbyState{asking: make(chan struct{}, 1)},
 		leaseWake: wake.NewSignal(), trackerWake: wake.NewSignal(), acks: ackQueue{added: wake.NewSignal()},
+		ended: endedQueue{added: wake.NewSignal()},
 	}
 	m.addresses.Store(&addressBook{})
 	m.standby.entering.Store(cfg.Standby)
@@ -113,7 +115,9 @@ func (m *Manager) Run(ctx context.Context) {
 	defer cancel()
 	defer context.AfterFunc(m.ctx, cancel)()
 	var running sync.WaitGroup
-	tasks := []func(context.Context){m.follow, m.keepLease, m.watchLeases, m.commitAcks, m.resumePending, m.enterStandby}
+	tasks := []func(context.Context){
+		m.follow, m.keepLease, m.watchLeases, m.commitAcks, m.commitEnded, m.resumePending, m.enterStandby,
+	}
 	for _, work := range tasks {
 		running.Add(1)
 		if started := m.spawn(func() { defer running.Done(); work(ctx) }); !started {

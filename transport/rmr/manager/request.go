@@ -62,9 +62,11 @@ func (m *Manager) handleRequest(c *conn, frame []byte, msg *proto.Message) error
 		c.close() // the app's next connection may lead to the route manager in charge
 		return nil
 	case m.cfg.KnownOnly && !isKnown(v, name, control):
-		if !repeated {
-			m.warnings.WarnOf(name, "app is not registered, and stays on its seed table until it is", "app", name)
-		}
+		m.logIgnored(name, repeated)
+		return nil
+	case !c.isOwned() && m.mustRegister(v, name, control): // the reader of a session's connection must not wait
+		c.noteIgnored(name, control)
+		m.logIgnored(name, repeated)
 		return nil
 	}
 	m.counters.requests.Add(1)
@@ -73,6 +75,12 @@ func (m *Manager) handleRequest(c *conn, frame []byte, msg *proto.Message) error
 		return fmt.Errorf("table request from %s: %d apps are already served", name, m.cfg.Apps)
 	}
 	return nil
+}
+
+func (m *Manager) logIgnored(name string, repeated bool) {
+	if !repeated {
+		m.warnings.WarnOf(name, "app is not registered, and stays on its seed table until it is", "app", name)
+	}
 }
 
 // checkRequest validates a request and returns the app's name.

@@ -224,7 +224,7 @@ func TestUnregisteredAppThatIsServedIsNamedInARIC(t *testing.T) {
 		a := start(t, m.address, seeded)
 		routed(t, a, 100, "a:1")
 		wantWarning(t, m, "")
-		g.must(t, inventory(derive.Change{Kind: derive.SetConfig, Config: &derive.Config{MessageTypes: []derive.MessageType{{Name: "X"}}}}))
+		g.must(t, configureRIC)
 		wantWarning(t, m, "--rtg-known-only and restart them: "+a.ID())
 		for _, op := range []fsm.Op{addE2T(a.ID()), inventory(derive.Change{Kind: derive.SetE2Ts}), addE2T("other:1")} {
 			g.must(t, op) // a process that was registered once does not depend on its seed file

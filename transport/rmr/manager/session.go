@@ -26,7 +26,7 @@ type session struct {
 	strangers []*conn // idle connections to other processes at the app's addresses; see leaveStranger
 
 	serial     uint64        // identifies the app's process; 0 until its registration is committed
-	control    []string      // the app's control addresses
+	control    []string      // the app's control addresses, including the vacated ones
 	listenOnly bool          // the app never sent a request; see fsm.App.Dialed
 	reg        *registration // set while a registration is uncommitted
 	lastSeen   time.Time     // the last sign of life
@@ -132,7 +132,7 @@ func (s *session) step(in *inputs, ev event) []action {
 	case tableRead:
 		s.onTableRead(in, ev)
 	case connLost:
-		s.onConnLost(in)
+		s.onConnLost(in, ev)
 	case overwritten:
 		s.invalidate()
 	case registrationStored:
@@ -196,12 +196,12 @@ func (s *session) takeOver(in *inputs) {
 	s.release()
 	s.releaseStrangers()
 	a := in.app
-	s.serial, s.control, s.listenOnly, s.lastSeen = a.Serial, a.Control, a.Dialed, in.now
+	s.serial, s.control, s.listenOnly, s.lastSeen = a.Serial, a.Addresses(), a.Dialed, in.now
 	s.pushedWithoutLease, s.pushedOnDialedConn = false, false
 	s.progress = progress{partialTablePossible: s.cfg.Chunk > 0, lateTablePossible: a.Before != "" || wasServed(a)}
 	s.retry = retryState{}
 	s.dialer = dialState{inFlight: s.dialer.inFlight, next: s.dialer.next}
-	s.status = status{address: first(a.Control), acked: a.Acked, promptAcks: s.status.promptAcks}
+	s.status = status{address: first(s.control), acked: a.Acked, promptAcks: s.status.promptAcks}
 	s.switched = in.view.Distribution.Switched
 	// Tombstones wait only for the apps in the state, and this process may have got a table before it was added.
 	if pruned := in.view.Routes.FirstPruned; pruned != 0 && pruned < a.Serial && a.Acked == 0 && !isPresumed(a) {
@@ -221,15 +221,15 @@ func (s *session) onRequest(in *inputs, r *tableRequest) {
 		return // a repeated request: the response is pending or already on its way
 	}
 	yielded := s.yieldOrRelease(in, r.control)
-	if in.known && !in.app.Dialed && !slices.Equal(in.app.Control, r.control) {
-		s.emit(reportMove{r, in.app.Control})
+	if in.known && !in.app.Dialed && !slices.Equal(in.app.Addresses(), r.control) {
+		s.emit(reportMove{r, in.app.Addresses()})
 	}
 	s.becomeRequested(r.conn)
 	r.conn.query.checking = false // if another session has yielded the connection, the result goes there
 	s.emit(attachConn{conn: r.conn})
 	s.serial, s.control, s.listenOnly = 0, r.control, false
 	s.pushedOnDialedConn = false
-	s.dialer.vacated = nil
+	s.dialer.vacated, s.dialer.closedByApp = nil, false
 	s.progress, s.retry = progress{}, retryState{}
 	s.status = status{address: first(r.control), connected: true, promptAcks: s.status.promptAcks}
 	s.switched = in.view.Distribution.Switched
@@ -287,8 +287,13 @@ func (s *session) yieldOrRelease(in *inputs, successor []string) (yielded bool) 
 
 // onConnLost counts a dial as failed if its connection closes before any response. A proxy does that if it has no backend,
 // or leads back to floe.
-func (s *session) onConnLost(in *inputs) {
+func (s *session) onConnLost(in *inputs, lost connLost) {
 	dialFailed := s.conn.unconfirmed() && !s.conn.suspect() && !s.listenOnly
+	if lost.closedByPeer && !s.conn.unconfirmed() && s.conn.peer.kind == ownApp {
+		s.dialer.closedByApp = true
+		s.dialer.vacated = nil // only later refusals count
+	}
+
 	s.disconnect(in, "connection lost")
 	if dialFailed {
 		s.search.refused = true

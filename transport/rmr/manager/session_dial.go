@@ -27,6 +27,8 @@ type dialState struct {
 	// vacated has an entry for each address whose last dial failed. It is true if the address refused the connection,
 	// or a stranger answered.
 	vacated map[string]bool
+	// closedByApp is set if the app itself has closed the session's last connection.
+	closedByApp bool
 	// roundFailed is set from the end of a failed round until the default address has been considered. probe is that
 	// address while it is being dialed.
 	roundFailed bool
@@ -91,6 +93,10 @@ func (s *session) dial(in *inputs) time.Duration {
 		d.at = in.now.Add(s.cfg.Redial) // all other addresses have been tried
 		return s.cfg.Redial
 	}
+	if s.hasLeft(in, address) {
+		s.onDialFailure(in, address, endedError{address})
+		return 0
+	}
 	if err := s.knownStranger(address); err != nil {
 		s.onDialFailure(in, address, err)
 		return 0
@@ -105,7 +111,7 @@ func (s *session) dial(in *inputs) time.Duration {
 func (s *session) defaultAddress(in *inputs) string {
 	address := fsm.ControlAddress(s.name)
 	if s.state != stateDisconnected || s.listenOnly || !isAnnounced(in.view, s.name) ||
-		slices.Contains(s.control, address) || in.book.at(address) != nil {
+		slices.Contains(in.app.Control, address) || in.book.at(address) != nil {
 		return ""
 	}
 	return address
@@ -164,6 +170,7 @@ func (s *session) onDialResult(in *inputs, r dialResult) {
 		return
 	}
 	s.conn = r.conn
+	s.dialer.closedByApp = false
 	s.becomeStale()
 	s.emit(attachConn{conn: r.conn, startReader: true})
 	s.status.address = r.address
@@ -188,7 +195,7 @@ func (s *session) abandonSuspect() {
 
 // onDialFailure records that the app was not reached at an address.
 func (s *session) onDialFailure(in *inputs, address string, err error) {
-	vacated := reach.OutcomeOf(err) == reach.Refused || errors.As(err, new(strangerError))
+	vacated := reach.OutcomeOf(err) == reach.Refused || errors.As(err, new(strangerError)) || errors.As(err, new(endedError))
 	if s.dialer.vacated == nil {
 		s.dialer.vacated = map[string]bool{}
 	}
@@ -207,6 +214,9 @@ func (s *session) onDialFailure(in *inputs, address string, err error) {
 		s.status.err = unreachablePrefix + strangerError{c.peer, c.address}.Error()
 	}
 	s.withdrawAck()
+	if s.shouldVacate(in) {
+		s.emit(vacateApp{fsm.AppRef{Name: s.name, Serial: s.serial}})
+	}
 	s.search.refused = s.search.refused || vacated
 	s.scheduleDial(in)
 }
@@ -257,8 +267,7 @@ func (s *session) forgetIfGone(in *inputs) {
 // nothing, and neither does one refusal, which may be a proxy's. The record with the plain name does not give way to
 // replicas that it has outlived.
 func (s *session) superseded(in *inputs) bool {
-	mayRunAt := func(address string) bool { return !hasHostName(address) && !s.dialer.vacated[address] }
-	if !s.dialer.vacated[first(s.control)] || slices.ContainsFunc(s.control, mayRunAt) {
+	if !s.refusedAtAllIPs() {
 		return false
 	}
 	return slices.ContainsFunc(in.view.Replicas(in.app.Endpoint()), func(a fsm.App) bool {

@@ -74,7 +74,7 @@ type (
 		table *push
 	}
 	drained               struct{ conn *conn } // the outcome of checkDrained
-	connLost              struct{}
+	connLost              struct{ closedByPeer bool }
 	overwritten           struct{} // another node may have pushed to the app
 	registrationStored    struct{}
 	registrationCommitted struct{ serial uint64 }
@@ -145,6 +145,8 @@ type (
 		op           fsm.ForgetApps
 		presentSince time.Time
 	}
+	// vacateApp commits that the app's process has ended.
+	vacateApp struct{ ref fsm.AppRef }
 	// requestResend asks the node that serves app to send it the full table.
 	requestResend struct{ app string }
 	handOver      struct {

@@ -85,18 +85,20 @@ func (m *Manager) Apps() []AppStatus {
 	return out
 }
 
-// ExpectedApps is like [Manager.Apps], but omits the xApps that were undeployed and have disconnected, and the replicas
-// that another has outlived.
+// ExpectedApps is like [Manager.Apps], but omits the disconnected apps that need not return.
 func (m *Manager) ExpectedApps() []AppStatus {
 	v := m.cfg.Cluster.View()
 	return slices.DeleteFunc(m.Apps(), func(st AppStatus) bool {
 		a, found := v.App(st.Name)
-		if !found || st.Connected {
-			return false
-		}
-		undeployed := !isKnown(v, a.Name, a.Control) && m.wasUndeployed(v, a)
-		return undeployed || m.isOutlived(v, a)
+		return found && !st.Connected && !m.isExpected(v, a)
 	})
+}
+
+// isExpected reports whether a disconnected app should return: it is not an undeployed xApp or a replica that another has
+// outlived, and no listen-only app has taken its place.
+func (m *Manager) isExpected(v *fsm.View, a fsm.App) bool {
+	undeployed := !isKnown(v, a.Name, a.Addresses()) && m.wasUndeployed(v, a)
+	return !undeployed && !m.isOutlived(v, a) && !m.addresses.Load().continuesAsListener(a)
 }
 
 // isOutlived reports whether another replica of a disconnected app has shown a later sign of life.
@@ -114,7 +116,7 @@ func hasNewerReplica(v *fsm.View, a fsm.App) bool {
 
 // replicatedStatus returns the part of an app's status that is in the replicated state.
 func replicatedStatus(a fsm.App, now time.Time) AppStatus {
-	st := AppStatus{Name: a.Name, Address: first(a.Control), Node: a.Node, VersionSent: a.Acked, VersionAcked: a.Acked}
+	st := AppStatus{Name: a.Name, Address: first(a.Addresses()), Node: a.Node, VersionSent: a.Acked, VersionAcked: a.Acked}
 	if a.Asked > 0 {
 		st.AgeSeconds = max(0, now.Sub(time.Unix(0, a.Asked)).Seconds())
 	}

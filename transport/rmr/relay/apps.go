@@ -34,7 +34,10 @@ func compileApps(from []fsm.App, old *apps) *apps {
 	if old == nil {
 		return &apps{version: 1, from: from}
 	}
-	if slices.EqualFunc(from, old.from, func(a, b fsm.App) bool { return a.Name == b.Name && a.Serial == b.Serial }) {
+	same := func(a, b fsm.App) bool {
+		return a.Name == b.Name && a.Serial == b.Serial && len(a.Vacated) == len(b.Vacated)
+	}
+	if slices.EqualFunc(from, old.from, same) {
 		return old
 	}
 	return &apps{version: old.version + 1, from: from}

@@ -64,7 +64,7 @@ func newRIC(t *testing.T, l *lan, name string, number int) *ric {
 }
 
 func (n *ricNode) start() {
-	m := manager.New(manager.Config{Cluster: n, Dial: n.host.DialContext})
+	m := manager.New(manager.Config{Cluster: n, Dial: n.host.DialContext, Resolve: n.host.lan.resolve})
 	r := relay.New(relay.Config{Cluster: n, Source: n.host.ip + ":4560"})
 	r.SetDial(n.host.DialContext)
 

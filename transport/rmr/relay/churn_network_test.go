@@ -65,6 +65,14 @@ func (l *lan) find(host string) (found lanHost, err error) {
 	return lanHost{ip: host, wire: "127.1.0.0", cut: !l.refusing[host]}, nil
 }
 
+func (l *lan) resolve(_ context.Context, host string) ([]netip.Addr, error) {
+	found, err := l.find(host)
+	if err != nil {
+		return nil, err
+	}
+	return []netip.Addr{netip.MustParseAddr(found.ip)}, nil
+}
+
 func (h *lanHost) Listen(network, address string) (net.Listener, error) {
 	_, port, _ := net.SplitHostPort(address)
 	return h.lan.wires.Listen(network, net.JoinHostPort(h.wire, port))

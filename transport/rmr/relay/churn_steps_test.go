@@ -23,7 +23,7 @@ func (w *churn) step() {
 	if len(w.running) < 2 || w.random.IntN(5) < 3 {
 		draw(w, []func(*ric){
 			w.startRequesting, w.startRequesting, w.startRequesting, w.startReplicaInFailover, w.startPassive,
-			w.changeRoutes, w.restartNode,
+			w.changeRoutes, w.restartNode, w.startUnregistered, w.replaceEnded,
 		})(c)
 		return
 	}

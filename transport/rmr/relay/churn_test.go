@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/routing/derive"
 	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/fakenode"
 	"floe/scripts/floetest/memnet"
@@ -61,8 +62,8 @@ func (p *process) String() string   { return p.host.name + " at " + p.host.ip }
 func (p *process) renumbered() bool { return p.host.ip != p.firstIP }
 
 // TestReusedAddresses runs the route manager, the relay and the trace together. Whoever had an application's address
-// before, its messages must arrive where its own cluster's state says. A seed fixes the draws, but not the order of
-// goroutines, so a failure prints its steps.
+// before, its messages must arrive where its own cluster's state says, and a bystander's where its own routes say. A seed
+// fixes the draws, but not the order of goroutines, so a failure prints its steps.
 func TestReusedAddresses(t *testing.T) {
 	needs.Time(t)
 	for seed := *firstSeed; seed < *firstSeed+*simulations; seed++ {
@@ -97,6 +98,10 @@ func newChurn(t *testing.T, seed uint64) *churn {
 		}
 		w.changeRoutes(c)
 	}
+
+	// Only the second cluster has a RIC's configuration.
+	config := &derive.Config{MessageTypes: []derive.MessageType{{Name: "RIC_INDICATION"}}}
+	w.rics[1].apply(fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetConfig, Config: config}}})
 	return w
 }
 

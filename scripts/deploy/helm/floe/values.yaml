@@ -61,7 +61,7 @@ ric:
   config: ""
   # Run beside rtmgr: leave its Services and ConfigMap alone, and start a new cluster with --rtg-standby.
   standby: false
-  # Leave xApps that appmgr does not know on their seed files (--rtg-known-only).
+  # Send no table to any unknown application, not only to unregistered xApps (--rtg-known-only).
   knownOnly: false
 
 # Serve NATS clients on port 4222.

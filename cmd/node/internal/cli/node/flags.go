@@ -304,7 +304,7 @@ func rmrSettings(c *server.Config) []setting {
 		{name: "rtg-standby", to: &c.RTGStandby, value: flagvalue.Bool(), bare: "true",
 			help: "a new cluster sends no route tables until floe routes standby off"},
 		{name: "rtg-known-only", to: &c.RTGKnownOnly, value: flagvalue.Bool(), bare: "true",
-			help: "leave xApps that appmgr does not know on their seed files, as rtmgr does"},
+			help: "send no table to any unknown application, not only to unregistered xApps"},
 		{name: "app-expire", to: &c.AppExpire, value: flagvalue.Duration(24 * time.Hour),
 			help: "forget an RMR application that is unreachable for this long"},
 	}

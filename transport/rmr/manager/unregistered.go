@@ -1,0 +1,109 @@
+package manager
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"al.essio.dev/pkg/shellescape"
+
+	"floe/cluster/finding"
+	"floe/fsm"
+	"floe/transport/internal/appaddr"
+	"floe/transport/internal/brief"
+)
+
+// This file leaves the unregistered apps of a RIC on their seed tables. A request does not show whether its sender has
+// one, so the rule is rtmgr's: the name of an unknown app must resolve, and must not be that of an xApp.
+
+const (
+	// xAppMark is part of the names that a stock RIC gives to xApps and their Services.
+	xAppMark = "ricxapp"
+	// requestInterval is the library's default time between two requests.
+	requestInterval = 5 * time.Second
+)
+
+// inRIC reports whether the cluster manages a RIC. A request can arrive before the state has the node's configuration.
+func (c *Config) inRIC(v *fsm.View) bool { return c.RIC || !v.Routes.Facts.Config().Empty() }
+
+// isUnregisteredXApp reports whether an app of a RIC has the name of an xApp, and is unknown.
+func (c *Config) isUnregisteredXApp(v *fsm.View, name string, control []string) bool {
+	return c.inRIC(v) && strings.Contains(name, xAppMark) && !isKnown(v, name, control)
+}
+
+// mustRegister reports whether an app's request has to be ignored until the app is known. It may wait for the resolver.
+func (m *Manager) mustRegister(v *fsm.View, name string, control []string) bool {
+	if !m.cfg.inRIC(v) || isKnown(v, name, control) {
+		return false
+	}
+	if m.cfg.isUnregisteredXApp(v, name, control) {
+		return true
+	}
+
+	ctx, cancel := context.WithTimeout(m.ctx, m.cfg.DialTimeout)
+	defer cancel()
+	_, err := m.cfg.Resolve(ctx, appaddr.Host(name))
+	return err != nil
+}
+
+// ignoredRequest is the latest request on a connection, if mustRegister has refused it.
+type ignoredRequest struct {
+	name    string
+	control []string
+	at      time.Time
+	// until is when the next request is overdue. The app has then got a table in another way, such as by a dial of its
+	// Service, and keeps the connection open all the same.
+	until time.Time
+}
+
+func (c *conn) noteIgnored(name string, control []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	now := time.Now()
+	interval := requestInterval
+	if c.ignored != nil {
+		interval = max(interval, now.Sub(c.ignored.at))
+	}
+	c.ignored = &ignoredRequest{name: name, control: control, at: now, until: now.Add(2 * interval)}
+}
+
+// waitingRequest returns the request of an app that is still being ignored, or nil.
+func (c *conn) waitingRequest() *ignoredRequest {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ignored == nil || c.hadOwner || time.Now().After(c.ignored.until) {
+		return nil
+	}
+	return c.ignored
+}
+
+// reportIgnored adds a warning that names the apps whose requests this node ignores.
+func (m *Manager) reportIgnored(v *fsm.View, all *finding.List) {
+	m.mu.Lock()
+	conns := slices.Collect(maps.Keys(m.conns))
+	m.mu.Unlock()
+
+	var ignored []string
+	for _, c := range conns {
+		r := c.waitingRequest()
+		if r != nil && len(r.control) > 0 && !isKnown(v, r.name, r.control) {
+			// The last address has the app's name, which outlasts a pod's IP address.
+			ignored = append(ignored, withListenerCommand(r.name, r.control[len(r.control)-1]))
+		}
+	}
+	if len(ignored) == 0 {
+		return
+	}
+
+	slices.Sort(ignored)
+	all.Add(finding.Advice, "RMR applications that are not registered with appmgr get no table, and use their seed files or wait; "+
+		"register them, or add them as listeners: "+brief.Join(slices.Compact(ignored), ", "))
+}
+
+// withListenerCommand returns an app's name with the command that serves it at a control address.
+func withListenerCommand(name, address string) string {
+	return name + " (floe routes listeners add " + shellescape.Quote(address) + ")"
+}

@@ -1,0 +1,160 @@
+package manager
+
+import (
+	"context"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/routing/derive"
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/rmrapp"
+)
+
+const xAppService = "service-ricxapp-qp-rmr.ricxapp"
+
+var configureRIC = inventory(derive.Change{Kind: derive.SetConfig, Config: &derive.Config{MessageTypes: []derive.MessageType{{Name: "X"}}}})
+
+func withRICFlag(c *Config) { c.RIC = true }
+
+// resolvingAllButPods lets every name resolve that does not start with "pod".
+func resolvingAllButPods(c *Config) {
+	c.Resolve = func(ctx context.Context, host string) ([]netip.Addr, error) {
+		if strings.HasPrefix(host, "pod") {
+			return resolveOnlyIPs(ctx, host)
+		}
+		return []netip.Addr{netip.MustParseAddr("10.0.0.1")}, nil
+	}
+}
+
+func TestUnregisteredXAppKeepsItsSeedFileUntilItIsKnown(t *testing.T) {
+	for _, name := range []string{xAppService, "pod-qp"} {
+		for step, known := range map[string]fsm.Op{
+			"registered": addE2T(name + ":4560"),
+			"a listener": fsm.ChangeListeners{Add: []string{name + ":4561"}},
+		} {
+			memnet.Run(t, name+" "+step, func(t *testing.T) {
+				g, m := serveRoutes(t, resolvingAllButPods)
+				g.must(t, configureRIC)
+				a := startServed(t, m.address, onHost(t, name, "10.0.0.1"), seeded)
+				wantRoute(t, a, "seed:1")
+				wantStates(t, m)
+				wantWarning(t, m, "listeners: "+name+":4560 (floe routes listeners add "+name+":4561)")
+
+				g.must(t, known)
+				wantWarning(t, m, "")
+				routed(t, a, 100, "a:1")
+			})
+		}
+	}
+}
+
+func TestFirstRequestInARICIsIgnoredBeforeTheConfigurationIsCommitted(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, m := serveRoutes(t, withRICFlag, resolvingAllButPods)
+		wantRoute(t, startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"), seeded), "seed:1")
+	})
+}
+
+// A new E2 termination needs a table to announce itself.
+func TestUnknownAppOfARICIsServedIfItsNameResolvesOrIsOfThePlatform(t *testing.T) {
+	for name, resolver := range map[string]func(*Config){
+		"e2term-beta":                    resolvingAllButPods,
+		"10.0.0.1":                       withRICFlag,
+		"service-ricplt-e2term-rmr-beta": withRICFlag,
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			_, m := serveRoutes(t, withRICFlag, resolver)
+			wantRoute(t, startServed(t, m.address, onHost(t, name, "10.0.0.1")), "a:1")
+		})
+	}
+}
+
+// srsRAN's RIC has subscriptions and E2Ts, but its xApps register with no appmgr.
+func TestEveryAppIsServedWithoutARICsConfiguration(t *testing.T) {
+	for _, name := range []string{xAppService, "pod-qp"} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g, m := serveRoutes(t)
+			g.must(t, addE2T("10.0.0.9:38000"), inventory(derive.Change{Kind: derive.Subscribe, SubID: 1, Endpoint: "x:1"}))
+			a := startServed(t, m.address, onHost(t, name, "10.0.0.1"), seeded)
+			wantRoute(t, a, "a:1")
+
+			end(a)
+			wantVacated(t, g, name+":4560", kpiAddress)
+		})
+	}
+}
+
+func TestUnregisteredXAppWithARecordIsServedUntilItEnds(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, m := serveRoutes(t)
+		xapp := startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"))
+		pod := startServed(t, m.address, onHost(t, "pod-qp", "10.0.0.2"))
+		m.halt()
+		m = serve(t, g, withRICFlag, resolving(xAppService, "10.0.0.1"))
+		wantChanges(t, g, xapp)
+		wantRoute(t, pod, "changed:1")
+
+		end(xapp)
+		end(pod)
+		wantStates(t, m, "pod-qp:4560 unreachable")
+		wantRoute(t, startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"), seeded), "seed:1")
+	})
+}
+
+func TestXAppThatIsUndeployedAfterItsEndIsNotDialedByItsName(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, m := serveRoutes(t, withRICFlag, resolving(xAppService, "10.0.0.2"))
+		g.must(t, addE2T(xAppService+":4560"))
+		end(startServed(t, m.address, onHost(t, xAppService, "10.0.0.1")))
+		wantStates(t, m, xAppService+":4560 unreachable")
+
+		g.must(t, inventory(derive.Change{Kind: derive.SetE2Ts}))
+		wantRoute(t, startServed(t, m.address, onHost(t, xAppService, "10.0.0.2"), seeded), "seed:1")
+		wantStates(t, m)
+	})
+}
+
+func TestAppIsServedOnceTheResolverRespondsAgain(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var responds atomic.Bool
+		_, m := serveRoutes(t, withRICFlag, func(c *Config) {
+			c.Resolve = func(ctx context.Context, _ string) ([]netip.Addr, error) {
+				if !responds.Load() {
+					<-ctx.Done()
+				}
+				return nil, ctx.Err()
+			}
+		})
+		a := startServed(t, m.address, onHost(t, "e2term", "10.0.0.1"))
+		wantRoute(t, a, "")
+
+		responds.Store(true)
+		routed(t, a, 100, "a:1")
+		if got := strings.Join(m.Warnings(), "\n"); strings.Contains(got, "get no table") {
+			t.Errorf("warnings %q", got)
+		}
+	})
+}
+
+func TestIgnoredAppIsNamedOnlyWhileItKeepsRequesting(t *testing.T) {
+	for _, every := range []time.Duration{5 * time.Second, time.Minute} {
+		memnet.Run(t, every.String(), func(t *testing.T) {
+			g, m := serveRoutes(t, withRICFlag, resolving(xAppService, "10.0.0.1"))
+			a := start(t, m.address, onHost(t, "pod-qp", "10.0.0.1"), func(c *rmrapp.Config) { c.Every = every })
+			time.Sleep(every)
+			for range 100 {
+				time.Sleep(time.Second)
+				wantWarning(t, m, "add pod-qp:4561)")
+			}
+
+			g.must(t, addE2T(xAppService+":4560")) // it registers under the name of its Service, and is dialed there
+			routed(t, a, 100, "a:1")
+			time.Sleep(2*every + time.Second)
+			wantWarning(t, m, "")
+		})
+	}
+}
