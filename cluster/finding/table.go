@@ -148,9 +148,9 @@ var table = []Entry{
 	{
 		Code:    Discarded,
 		Warning: true,
-		Meaning: "In the last ten minutes, a backlog was dropped on request, with an ordinary subscriber, or with a NATS or HTTP connection.",
+		Meaning: "In the last ten minutes, a backlog was dropped on request, with an ordinary subscriber, or with a NATS or HTTP connection. Or an event could not be converted to JSON for a subscriber.",
 		Risk:    "That subscriber, queue group or link has missed events.",
-		Remedy:  "Run `floe status`. If a program needs every event, use a durable topic with a queue group or an Ice subscriber.",
+		Remedy:  "Run `floe status`. If a program needs every event, use a durable topic with a queue group or an Ice subscriber. For JSON, use `floe slice load`.",
 	},
 	{
 		Code:    Standby,

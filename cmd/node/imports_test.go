@@ -15,7 +15,7 @@ import (
 const (
 	state = " fsm topics/... routing/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
-	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/atomicfile cluster/finding cluster/wake cluster/presence transport/clients transport/resolve transport/standing transport/slice/... "
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/atomicfile cluster/finding cluster/wake cluster/presence transport/clients transport/resolve transport/standing transport/slice/... transport/typed "
 )
 
 // allowed lists the packages of this module that product code may import. A package
@@ -51,7 +51,10 @@ var allowed = map[string]string{
 	"transport/socket":       "transport/internal/...",
 	"transport/standing":     "cluster/wake",
 	"transport/trace":        "cluster/wake",
+	"transport/typed":        "fsm topics/subject cluster/finding transport/slice",
 	"transport/wire":         "transport/internal/... transport/seldom transport/socket transport/resolve cluster/wake",
+
+	"transport/http/eventargs": "topics/subject transport/http/api transport/native transport/typed",
 
 	"transport/internal/advice":  "topics transport/ice/proto",
 	"transport/internal/appaddr": "fsm",

@@ -17,6 +17,8 @@ var (
 	ErrNoWorker = errors.New("the queue group has no worker")
 	// ErrNoAck means that a worker has not answered an event in time.
 	ErrNoAck = errors.New("no acknowledgement within --send-timeout; does the worker call Ack?")
+	// ErrUnconverted means that a worker wants JSON, and its node has failed to provide that.
+	ErrUnconverted = errors.New("the event cannot be converted to JSON")
 )
 
 // GroupReport is what the sender of a durable queue group knows about the events that it has taken. It repeats them by
@@ -82,6 +84,9 @@ func (a ailment) describeGroup() string {
 	next := fmt.Sprintf("such an event is set aside after %s, unless nearly all fail", fsm.Policy{Retry: a.Retry()})
 	if a.Retry() == 0 {
 		next = "a policy with --retry sets such an event aside" + retryAdvice(a.hub.cluster.View(), a.name)
+	}
+	if errors.Is(a.cause, ErrUnconverted) {
+		next = "load its definitions with floe slice load, or start a worker without JSON; " + next
 	}
 	return fmt.Sprintf("%s keeps failing on %s: %s", who, what, a.explainFailure(next))
 }

@@ -11,7 +11,7 @@ import (
 	"floe/transport/http/internal/apply"
 )
 
-var filesLimit = jsonLimit{apply.MaxRequest, 10_000}
+var filesLimit = jsonLimit{bytes: apply.MaxRequest, items: 10_000}
 
 // applyService exports the configuration, and applies scripts, route files and undo files.
 type applyService struct {

@@ -22,6 +22,8 @@ import (
 type jsonLimit struct {
 	bytes int64
 	items int
+	// flat is set if no array or object is decoded below the body's fields. Deeper ones, as in args, then have no limit.
+	flat bool
 }
 
 const (
@@ -35,15 +37,18 @@ const (
 )
 
 var (
-	bodyLimit   = jsonLimit{smallBytes, 10_000}
-	bulkLimit   = jsonLimit{bulkBytes, 10_000}
-	meidsLimit  = jsonLimit{bulkBytes, routing.MaxMEIDs}
-	importLimit = jsonLimit{bulkBytes, bulkBytes / minReceiver}
+	bodyLimit   = jsonLimit{bytes: smallBytes, items: 10_000}
+	bulkLimit   = jsonLimit{bytes: bulkBytes, items: 10_000}
+	meidsLimit  = jsonLimit{bytes: bulkBytes, items: routing.MaxMEIDs}
+	importLimit = jsonLimit{bytes: bulkBytes, items: bulkBytes / minReceiver}
 )
 
 // decodeJSON checks the limits and the text of a single JSON value, and then decodes it.
 func decodeJSON(text []byte, limit jsonLimit, into any) error {
 	shape := httpguard.ShapeOf(text)
+	if limit.flat {
+		shape.Items = shape.OuterItems
+	}
 	switch {
 	case shape.Items > limit.items:
 		return errorf(api.TooLarge,

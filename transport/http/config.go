@@ -20,6 +20,7 @@ import (
 	"floe/transport/ice/proto"
 	"floe/transport/internal/failed"
 	"floe/transport/standing"
+	"floe/transport/typed"
 )
 
 // Cluster gives access to the replicated state, and keeps the audit log of its changes.
@@ -137,7 +138,7 @@ type Peers interface {
 }
 
 // Config holds the dependencies of a [Server]. Every interface, function and pointer is required, except those that an
-// operator can turn off: Describe, TLS and Certificates.
+// operator can turn off: TLS and Certificates.
 type Config struct {
 	Cluster  Cluster
 	Nodes    Nodes
@@ -151,8 +152,8 @@ type Config struct {
 	Clients  Clients
 	// Workers counts the members of a durable queue group on all nodes.
 	Workers func(topic, group string) int
-	// Describe returns an event's values as text. It is nil without --slice, and streams then omit them.
-	Describe func(*api.Received) (string, error)
+	// Converter converts typed events to and from JSON.
+	Converter *typed.Converter
 	// Standing decides which requests the node serves.
 	Standing standing.Source
 	// Behind returns the nodes that are not known to have applied an index.

@@ -66,7 +66,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 	plans := &planner{replica: r, backlogs: c.Backlogs, clusters: c.Clusters, incoming: incoming, clients: c.Clients,
 		census: grants.census, tls: c.TLS != nil}
 	grants.planner = plans
-	events := &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, describe: c.Describe,
+	events := &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, converter: c.Converter,
 		sizeMax: c.EventSizeMax, redeliver: c.Redeliver}
 	return &services{
 		planner: plans,
@@ -207,7 +207,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			summary: "Remove a federated cluster that no link leads to.", params: []param{name}},
 		{pattern: "POST /v1/events", id: "publish", role: fsm.RolePublish, grant: byHandler,
 			handler: withBody(s.events.publish, s.events.eventLimit(), "topic|subject"),
-			summary: "Publish an event on a `topic` or a `subject`. The payload is `text`, or `data` in base64."},
+			summary: "Publish an event on a `topic` or a `subject`. The payload is `text`, `data` in base64, or the `args` of an `operation`."},
 		{pattern: "POST /v1/events/batch", id: "publishBatch", role: fsm.RolePublish, grant: byHandler,
 			handler: withBody(s.events.publishBatch, s.events.batchLimit(), "topic|subject"),
 			summary: "Publish one event per payload, in order. An error's `line` is the position of the first payload that was not published."},
@@ -218,7 +218,8 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: stream(s.events.subscribe, linesType, api.Event{}),
 			summary: "Stream the events of topics, or of the subjects that match patterns.",
 			params: []param{topic.repeat(), aPattern.named("match", "a pattern, in place of `topic`").repeat(),
-				aBool.named("values", "add `call` or `undecoded` to each event's line, if the node has `--slice`")}},
+				aBool.named("values", "add `call` or `undecoded` to each event's line, if the cluster has Slice definitions"),
+				aBool.named("args", "send each event's `args` in place of its `data`, or add `undecoded`")}},
 		{pattern: "POST /v1/events/stop", id: "stopStream", role: fsm.RoleRead, grant: byHandler,
 			handler: call(s.events.stop),
 			summary: "End an event stream of this node after the events that are queued for it.",

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"net/http"
-	"strings"
 
 	"floe/transport/http/api"
 	"floe/transport/http/eventjson"
@@ -56,7 +55,7 @@ func (s *eventService) publishLine(ctx context.Context, line []byte) error {
 	if err != nil {
 		return invalidBody(err)
 	}
-	if err := prepare(ctx, &event); err != nil {
+	if err := s.prepare(ctx, &event); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil {
@@ -75,18 +74,4 @@ func useRawContext(event *api.Publish) error {
 		return errorf(api.BadRequest, `"raw_context" is not an encoded Ice context`)
 	}
 	return nil
-}
-
-// maxCall limits [api.Event.Call], in bytes.
-const maxCall = 16 << 10
-
-// addCall adds the decoded values to a line with an event.
-func (s *eventService) addCall(line *api.Event) {
-	var err error
-	if line.Call, err = s.describe(line.Received); err != nil {
-		line.Undecoded = err.Error()
-	}
-	if len(line.Call) > maxCall {
-		line.Call = strings.ToValidUTF8(line.Call[:maxCall], "") + " …"
-	}
 }

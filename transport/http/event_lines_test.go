@@ -1,9 +1,9 @@
 package http_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -13,6 +13,7 @@ import (
 	"floe/scripts/floetest/apitest"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
+	"floe/transport/ice/proto"
 )
 
 func TestReceivedEventIsPublishedWithItsContext(t *testing.T) {
@@ -44,7 +45,7 @@ func TestLinesArePublishedUpToTheFirstBadOne(t *testing.T) {
 	const good = "\ufeff{\"topic\":\"A\"}\r\n\r\n{\"subject\":\"b\"}\n"
 	for bad, want := range map[string]string{
 		`{"text":"x"}`: "is missing", `{"topic":"A","x":1}`: "unknown field", "{\"topic\":\"\xff\"}": "not UTF-8",
-		`{"topic":"A","args":{}}`: "cannot replace", `{"topic":"A","encapsulation":true,"as_string":true}`: "mutually exclusive",
+		`{"topic":"A","args":{}}`: "floe slice load", `{"topic":"A","encapsulation":true,"as_string":true}`: "mutually exclusive",
 		`{"topic":"A","raw_context":"AQ=="}`: "not an encoded", `{"topic":"A","raw_context":"AAA="}`: "not an encoded",
 	} {
 		fake.published = nil
@@ -157,22 +158,114 @@ func TestQueuedLinesAreWrittenTogetherBeforeTheStreamWaits(t *testing.T) {
 	}
 }
 
+// withSlice returns a fixture with definitions, whose streams have the given events.
+func withSlice(t *testing.T, received ...*api.Received) (*fixture, *scriptedEvents) {
+	fake := &scriptedEvents{lines: []api.Event{{Missed: 2}}}
+	for _, ev := range received {
+		fake.lines = append(fake.lines, api.Event{Received: ev})
+	}
+	w := newFixture(t, func(c *floehttp.Config) { c.Events, c.EventSizeMax = fake, 1<<20 })
+	w.group.Must(fsm.SetSlice{Interfaces: []string{"I", "b.*=J"}, Files: []fsm.SliceFile{{Name: "m.ice", Text: `module M {
+		struct S { byte b; } sequence<S> Ss; sequence<double> Ds;
+		interface I { idempotent void say(string text); void many(Ss all); void wide(Ds all); }
+		interface J { void say(string other); }
+	}`}}})
+	return w, fake
+}
+
 func TestStreamAddsValuesOnRequest(t *testing.T) {
-	fake := &scriptedEvents{lines: []api.Event{{}, {Received: &api.Received{Operation: "f"}}, {Received: &api.Received{}}}}
-	describe := func(ev *api.Received) (string, error) {
-		if ev.Operation == "" {
-			return "", errors.New("why")
-		}
-		return "f" + strings.Repeat("ü", 10_000), nil
+	w, _ := withSlice(t, &api.Received{Operation: "say", Data: []byte(strings.Repeat("ü", 10_000))}, &api.Received{Operation: "f"})
+	_, body, _ := w.Do(t, "GET", "/v1/events?topic=A&values=true", nil)
+	if !strings.Contains(body, `"call":"say(text=\"üü`) || !strings.Contains(body, `…"}`) || !strings.Contains(body, `"undecoded":"the Slice`) {
+		t.Errorf("got %.300s", body)
 	}
-	with := newFixture(t, func(c *floehttp.Config) { c.Events, c.Describe = fake, describe })
-	without := newFixture(t, func(c *floehttp.Config) { c.Events = fake })
-	if _, body, _ := with.Do(t, "GET", "/v1/events?topic=A&values=true", nil); !strings.Contains(body, `ü …"`) || !strings.Contains(body, `"undecoded":"why"`) {
-		t.Errorf("got %s", body)
-	}
-	for w, query := range map[*fixture]string{with: "", without: "&values=true"} {
-		if _, body, _ := w.Do(t, "GET", "/v1/events?topic=A"+query, nil); strings.Contains(body, "call") || !strings.Contains(body, "over") {
+
+	expectRaw := func(query string) {
+		t.Helper()
+		_, body, _ := w.Do(t, "GET", "/v1/events?topic=A"+query, nil)
+		if strings.Contains(body, "call") || strings.Contains(body, "undecoded") || !strings.Contains(body, "over") {
 			t.Errorf("%q: got %.200s", query, body)
+		}
+	}
+	expectRaw("")
+	w.group.Must(fsm.DropSlice{})
+	expectRaw("&values=true")
+}
+
+func TestStreamHasArgsInPlaceOfDataUnlessTheyCannotBeConverted(t *testing.T) {
+	w, _ := withSlice(t,
+		&api.Received{Topic: "A", Operation: "say", Data: []byte("}}"), Via: new("}}")},
+		&api.Received{Topic: "b.c", Subject: "b.c", Operation: "say", Data: []byte("\x08\x00\x00\x00\x01\x01\x01x"), Encapsulation: true},
+		&api.Received{Topic: "A", Operation: "f", Data: []byte{}})
+	_, body, _ := w.Do(t, "GET", "/v1/events?topic=A&args=true", nil)
+	want := `{"subscribed":true}
+{"missed":2}
+{"event":{"topic":"A","operation":"say","cost":0,"context":null,"via":"}}","args":{"text":"}}"}}}
+{"event":{"topic":"b.c","subject":"b.c","operation":"say","cost":0,"context":null,"args":{"other":"x"}}}
+{"event":{"topic":"A","operation":"f","cost":0,"context":null,"data":""},"undecoded":"operation \"f\": the Slice definitions have no operation \"f\""}
+{"error":{"kind":"internal","message":"over"}}`
+	if body != want {
+		t.Errorf("got\n%s\nwant\n%s", body, want)
+	}
+
+	w.run(t, []step{
+		{"GET", "/v1/events?topic=A&args=true&values=true", nil, 400, string(api.BadRequest)},
+		{"GET", "/v1/events?match=a&match=$FLOE.JSON.a", nil, 400, string(api.BadRequest)},
+	})
+}
+
+func TestLargeEventFromAStreamWithArgsIsPublishedAgain(t *testing.T) {
+	const structs = 1_000_000
+	encaps, start := proto.BeginEncapsulation(nil, proto.Encoding11)
+	encaps = proto.EndEncapsulation(append(proto.AppendSize(encaps, structs), make([]byte, structs)...), start)
+	w, fake := withSlice(t, &api.Received{Topic: "A", Operation: "many", Data: encaps, Encapsulation: true})
+
+	_, body, _ := w.Do(t, "GET", "/v1/events?topic=A&args=true", nil)
+	var line struct{ Event json.RawMessage }
+	if err := json.Unmarshal([]byte(strings.Split(body, "\n")[2]), &line); err != nil {
+		t.Fatal(err)
+	}
+	status, body, _ := w.Do(t, "POST", "/v1/events", string(line.Event))
+	if status != 200 || !bytes.Equal(fake.published[0].Data, encaps) {
+		t.Errorf("got %d %s", status, body)
+	}
+}
+
+func TestArgsAreEncodedOrRefused(t *testing.T) {
+	w, fake := withSlice(t)
+	for _, path := range []string{"/v1/events", "/v1/events/lines"} {
+		for fields, want := range map[string]string{
+			`"topic":"A","operation":"say","args":{"text":"x"},"mode":0`:           "0800000001010178 true 2 map[]",
+			`"subject":"b.c","operation":"say","args":{"other":"x"},"cost":0`:      "0800000001010178 true 0 map[cost:0]",
+			`"topic":"A","operation":"say","args":{"text":"x"},"data":"","mode":1`: " false 1 map[]",
+		} {
+			fake.published = nil
+			if status, body, _ := w.Do(t, "POST", path, "{"+fields+"}"); status != 200 {
+				t.Fatalf("%s: got %s", fields, body)
+			}
+			if p := fake.published[0]; fmt.Sprintf("%x %v %d %v", p.Data, p.Encapsulation, *p.Mode, p.Context) != want {
+				t.Errorf("%s: published %+v, want %s", fields, p, want)
+			}
+		}
+
+		fake.published = nil
+		for fields, want := range map[string]struct {
+			kind api.Kind
+			text string
+		}{
+			`"topic":"A","args":{"text":"x"}`:                                                        {api.BadRequest, "needs"},
+			`"topic":"A","operation":"say","args":{"text":1}`:                                        {api.BadRequest, "text: expected"},
+			`"topic":"A","operation":"say","args":null`:                                              {api.BadRequest, "an object"},
+			`"topic":"A","operation":"say","args":{"text":"x"},"as_string":true`:                     {api.BadRequest, "mutually exclusive"},
+			`"subject":"$FLOE.JSON.A","text":"{}"`:                                                   {api.BadRequest, "for NATS clients"},
+			`"topic":"A","operation":"wide","args":{"all":[0` + strings.Repeat(",0", 140_000) + "]}": {api.TooLarge, "wide"},
+		} {
+			if _, body, _ := w.Do(t, "POST", path, "{"+fields+"}"); apitest.Kind(body) != want.kind || !strings.Contains(body, want.text) {
+				t.Errorf("%.80s: got %s, want %+v", fields, body, want)
+			}
+		}
+		if len(fake.published) > 0 {
+			t.Errorf("published %+v", fake.published)
 		}
 	}
 }

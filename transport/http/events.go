@@ -1,11 +1,14 @@
 package http
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,9 +20,11 @@ import (
 	"floe/topics/subject"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/http/eventargs"
 	"floe/transport/internal/eventcost"
 	"floe/transport/internal/httpguard"
 	"floe/transport/standing"
+	"floe/transport/typed"
 )
 
 // eventService publishes events and streams them to subscribers.
@@ -32,7 +37,7 @@ type eventService struct {
 	stoppable sync.Map // of Stream, by key
 	sizeMax   int      // largest event in bytes; 0 if unknown
 
-	describe  func(*api.Received) (string, error) // may be nil
+	converter *typed.Converter
 	redeliver func(context.Context, delivery.Recipient, api.Publish) error
 }
 
@@ -40,15 +45,16 @@ type eventService struct {
 const eventBytes = 128 << 20
 
 // eventLimit returns a body limit that admits every publishable event. JSON escaping expands a byte to at most six.
-// Each context entry takes at least four bytes of an event, except for up to 129 whose keys are shorter than two bytes.
+// Its args may take eight times its size. Each context entry takes at least four bytes of an event, except for up to 129 whose keys are shorter than two bytes.
 func (s *eventService) eventLimit() jsonLimit {
-	size, body := bulkBytes, int64(bulkBytes)
+	size, body := s.largestEvent(), int64(bulkBytes)
 	if s.sizeMax > 0 {
-		size = min(size, s.sizeMax)
-		body = min(eventBytes, 6*int64(size)+smallBytes)
+		body = min(eventBytes, max(6*int64(size), min(8*int64(size), typed.MaxJSON))+smallBytes)
 	}
-	return jsonLimit{body, size/4 + 129}
+	return jsonLimit{bytes: body, items: size/4 + 129, flat: true}
 }
+
+func (s *eventService) largestEvent() int { return min(bulkBytes, cmp.Or(s.sizeMax, bulkBytes)) }
 
 // batchLimit returns a body limit that admits either the largest event or many small ones.
 func (s *eventService) batchLimit() jsonLimit {
@@ -59,13 +65,16 @@ func (s *eventService) batchLimit() jsonLimit {
 
 var (
 	errTopicAndMatch = errorf(api.BadRequest, `the parameters "topic" and "match" are mutually exclusive`)
+	errValuesAndArgs = errorf(api.BadRequest, `the parameters "values" and "args" are mutually exclusive`)
 	errDisconnected  = errorf(api.Cancelled, "an operator has disconnected this client")
 )
 
 // prepare checks that the caller may publish an event, and normalizes it.
-func prepare(ctx context.Context, event *api.Publish) error {
+func (s *eventService) prepare(ctx context.Context, event *api.Publish) error {
 	p := permissionsIn(ctx)
 	switch {
+	case strings.HasPrefix(event.Subject, subject.JSONPrefix):
+		return errorf(api.BadRequest, `%s is for NATS clients; leave it out, and give the JSON in "args"`, subject.JSONPrefix)
 	case event.Subject == "":
 		if err := p.Check(access.Publish, event.Topic); err != nil {
 			return err
@@ -75,19 +84,16 @@ func prepare(ctx context.Context, event *api.Publish) error {
 	case !p.AllowsSubject(access.Publish, []byte(event.Subject)):
 		return p.Deny(access.Publish, event.Subject)
 	}
-	return normalize(event)
+	return s.normalize(event)
 }
 
-// normalize moves an event's cost into its context, and its text into its data.
-func normalize(event *api.Publish) error {
+// normalize moves an event's cost into its context, and its text or its args into its data.
+func (s *eventService) normalize(event *api.Publish) error {
 	if event.Text != "" {
 		if len(event.Data) > 0 {
 			return errorf(api.BadRequest, `"text" and "data" are mutually exclusive`)
 		}
 		event.Data, event.Text = []byte(event.Text), ""
-	}
-	if event.Args != nil && event.Data == nil {
-		return errorf(api.BadRequest, `"args" cannot replace "data"; floe pub --slice encodes values`)
 	}
 	if event.Encapsulation && event.AsString {
 		return errorf(api.BadRequest, `"encapsulation" and "as_string" are mutually exclusive`)
@@ -95,7 +101,17 @@ func normalize(event *api.Publish) error {
 	if err := useRawContext(event); err != nil {
 		return err
 	}
-	return moveCost(event)
+	if err := moveCost(event); err != nil {
+		return err
+	}
+
+	if event.Args == nil || event.Data != nil { // a line of floe sub --slice has both
+		return nil
+	}
+	if event.AsString {
+		return errorf(api.BadRequest, `"args" and "as_string" are mutually exclusive`)
+	}
+	return eventargs.Encode(s.converter, event, s.largestEvent())
 }
 
 func moveCost(event *api.Publish) error {
@@ -148,7 +164,7 @@ func publishHint(err error) error {
 }
 
 func (s *eventService) publish(ctx context.Context, _ *http.Request, event api.Publish) (api.Done, error) {
-	if err := prepare(ctx, &event); err != nil {
+	if err := s.prepare(ctx, &event); err != nil {
 		return api.Done{}, err
 	}
 	if err := s.send(ctx, event); err != nil {
@@ -167,7 +183,7 @@ func (s *eventService) send(ctx context.Context, event api.Publish) error {
 func (s *eventService) publishBatch(ctx context.Context, _ *http.Request, batch api.PublishBatch) (api.Done, error) {
 	event := api.Publish{Topic: batch.Topic, Subject: batch.Subject, Operation: batch.Operation, Context: batch.Context,
 		Cost: batch.Cost, AsString: batch.AsString}
-	if err := prepare(ctx, &event); err != nil {
+	if err := s.prepare(ctx, &event); err != nil {
 		return api.Done{}, err
 	}
 	if len(batch.Texts) > 0 && len(batch.Payloads) > 0 {
@@ -267,6 +283,10 @@ func (s *eventService) openStream(r *http.Request) (Stream, error) {
 	switch q := queryOf(r); {
 	case q.Has("topic") && q.Has("match"):
 		return nil, errTopicAndMatch
+	case q.flag("values") && q.flag("args"):
+		return nil, errValuesAndArgs
+	case slices.ContainsFunc(q.Values["match"], func(p string) bool { return strings.HasPrefix(p, subject.JSONPrefix) }):
+		return nil, errorf(api.BadRequest, `%s is for NATS clients; leave it out, and use --args (HTTP: "args")`, subject.JSONPrefix)
 	case q.Has("match"):
 		return s.patterns.Follow(ctx, q.Values["match"], permissionsIn(ctx))
 	case q.Has("topic"):
@@ -285,7 +305,7 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 		return
 	}
 	q := queryOf(r)
-	copies, withValues := newCopyMarker(q.Values["topic"], q.Values["match"]), q.flag("values") && s.describe != nil
+	copies, writeEvent := newCopyMarker(q.Values["topic"], q.Values["match"]), s.eventWriter(q)
 	for {
 		ev, err := nextLine(ctx, stream, lines)
 		if err == io.EOF {
@@ -318,13 +338,26 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 			return
 		}
 		copies.mark(ev, s.replica.View().Graph)
-		if withValues && ev.Received != nil {
-			s.addCall(&ev)
+		if ev.Received != nil {
+			err = writeEvent(lines, ev)
+		} else {
+			err = lines.buffer(ev)
 		}
-		if err := lines.buffer(ev); err != nil {
+		if err != nil {
 			return
 		}
 	}
+}
+
+// eventWriter returns the function that writes a stream's events in the form that its query names.
+func (s *eventService) eventWriter(q query) func(io.Writer, api.Event) error {
+	switch {
+	case q.flag("args"):
+		return eventargs.NewLines(s.converter).WriteArgs
+	case q.flag("values"):
+		return eventargs.NewLines(s.converter).WriteCall
+	}
+	return func(w io.Writer, line api.Event) error { return json.NewEncoder(w).Encode(line) }
 }
 
 // nextLine returns the stream's next line, or an empty line if none arrives within the heartbeat interval. It flushes the

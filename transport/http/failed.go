@@ -22,7 +22,7 @@ type failedService struct {
 
 func newFailedService(c Config, r *replica, events *eventService) *failedService {
 	redeliver := func(ctx context.Context, event api.Publish) error {
-		if err := normalize(&event); err != nil {
+		if err := events.normalize(&event); err != nil {
 			return err
 		}
 		return events.deliverToOne(ctx, event)

@@ -37,7 +37,7 @@ func TestUnknownOrRepeatedParameterIsRejected(t *testing.T) {
 		"POST /v1/topics?stale=1":              `no parameter \"stale\"`,
 		"DELETE /v1/topics?stale=1&name=A":     `no parameter \"stale\"; it has force, name`,
 		"POST /v1/routes/check?stale=perhaps":  "true or false",
-		"GET /v1/events?topic=A&topic=B&x=1":   `no parameter \"x\"; it has match, stale, topic`,
+		"GET /v1/events?topic=A&topic=B&x=1":   `no parameter \"x\"; it has args, match, stale, topic`,
 		"POST /v1/routes/diff?stale=T&stale=F": "is given 2 times",
 	} {
 		method, target, _ := strings.Cut(call, " ")

@@ -57,13 +57,17 @@ func (l *lineWriter) write(line any) error {
 var batchBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 32<<10) }}
 
 // buffer is like write, but the line may wait until flush is called.
-func (l *lineWriter) buffer(line any) error {
+func (l *lineWriter) buffer(line any) error { return l.record(json.NewEncoder(l).Encode(line)) }
+
+// Write adds text that is already encoded. It may wait until flush is called.
+func (l *lineWriter) Write(text []byte) (int, error) {
 	if l.batch == nil {
 		l.batch = batchBuffers.Get().(*bufio.Writer)
 		l.batch.Reset(l.to)
 	}
 	l.setDeadline()
-	return l.record(json.NewEncoder(l.batch).Encode(line))
+	n, err := l.batch.Write(text)
+	return n, l.record(err)
 }
 
 func (l *lineWriter) flush() error {

@@ -80,7 +80,9 @@ func openBundle(b []byte) (e envelope, msgs []byte, ok bool) {
 // Delivery is a sequence of messages for one subscription.
 type Delivery struct {
 	// ID is the client's name for the subscription.
-	ID      string
+	ID string
+	// JSON is set if the client wants the messages converted. They are as they were published.
+	JSON    bool
 	Subject []byte
 	msgs    []byte
 	read    int

@@ -1,8 +1,9 @@
 package native
 
 import (
-	"floe/transport/delivery"
 	"sync/atomic"
+
+	"floe/transport/delivery"
 )
 
 // Writer is the connection of a [Client]. Neither method may block. After each call, the connection must call
@@ -159,7 +160,8 @@ func (c *Client) Take(dst []Delivery, mark uint64) []Delivery {
 // appendDelivery appends a bundle that was taken from the queue, if the client may still receive it. queue.mu must be held.
 func (c *Client) appendDelivery(dst []Delivery, bundle content) []Delivery {
 	e, msgs, _ := openBundle(bundle.data)
-	d := Delivery{ID: c.slots.ids[bundle.tag>>topicBits], Subject: e.subject, msgs: msgs, guard: c.guard.Load()}
+	as := c.slots.list[bundle.tag>>topicBits]
+	d := Delivery{ID: as.id, JSON: as.json, Subject: e.subject, msgs: msgs, guard: c.guard.Load()}
 	if d.guard == nil {
 		return append(dst, d)
 	}

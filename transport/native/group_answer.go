@@ -91,6 +91,8 @@ const (
 	// errorMark begins the detail of verdictFailed if the worker has answered with an error. It takes the place of the
 	// delay, so nodes up to v0.14.0 read a Nak without one.
 	errorMark = "-ERR"
+	// unconvertedMark does the same if the worker's node cannot convert the event to JSON.
+	unconvertedMark = "-JSON"
 	// maxErrorText leaves room in a detail for the mark and the time that the worker took, in bytes.
 	maxErrorText = 160
 	// maxDetail limits the text that follows -NAK or +TERM, in bytes.
@@ -111,7 +113,7 @@ func verdictOf(answer Msg) (v verdict, detail []byte) {
 		return verdictTerminated, trimDetail(rest)
 	}
 	if text, found := errorOf(answer); found {
-		return verdictFailed, errorDetail(text)
+		return verdictFailed, markedDetail(errorMark, text)
 	}
 	if bytes.HasPrefix(payload, []byte("+WPI")) {
 		return verdictWorking, nil
@@ -139,10 +141,10 @@ func serviceErrorIn(header []byte) (text []byte, found bool) {
 	return nil, false
 }
 
-// errorDetail encodes the text of an error as one word, with tabs for its spaces.
-func errorDetail(text []byte) []byte {
+// markedDetail encodes a mark and the text of an error as one word, with tabs for its spaces.
+func markedDetail(mark string, text []byte) []byte {
 	words := bytes.Fields(text[:min(len(text), maxErrorText)])
-	return append([]byte(errorMark), bytes.Join(words, []byte("\t"))...)
+	return append([]byte(mark), bytes.Join(words, []byte("\t"))...)
 }
 
 func trimDetail(text []byte) []byte {
@@ -188,6 +190,10 @@ func failureEnding(detail []byte) ending {
 	if text, found := strings.CutPrefix(first, errorMark); found {
 		cause := fmt.Errorf("%w: %q", errAnswered, strings.ReplaceAll(text, "\t", " "))
 		return ending{kind: endedByError, took: took, cause: cause}
+	}
+	if text, found := strings.CutPrefix(first, unconvertedMark); found {
+		text = strings.ToValidUTF8(strings.ReplaceAll(text, "\t", " "), "") // it may end within a character
+		return ending{kind: endedByNak, cause: fmt.Errorf("%w: %s", delivery.ErrUnconverted, text)}
 	}
 
 	delay, _ := time.ParseDuration(first)

@@ -124,7 +124,7 @@ type ending struct {
 	kind  endingKind
 	delay time.Duration // of a Nak; 0 if it names none
 	took  time.Duration // until a Nak or an error, without the wait behind earlier events
-	cause error         // of a Term or an error
+	cause error         // of a Term, an error or a failed conversion
 }
 
 type endingKind int

@@ -191,6 +191,23 @@ func (c *Client) Acknowledge(name []byte, answer Msg) {
 	}
 }
 
+// FailUnconverted ends the attempt of an event that the client does not get, because it cannot be converted to JSON. That
+// counts as a Nak. name is the event's reply subject, for which [IsAnswer] is true.
+func (c *Client) FailUnconverted(name []byte, cause error) {
+	t, origin, ok := parseAnswerSubject(name)
+	if !ok {
+		return
+	}
+
+	c.jobs.mu.Lock()
+	if i := c.jobs.find(t); i >= 0 { // unlike an answer, it says nothing about the client's progress
+		c.jobs.conclude(i, verdictFailed, c.native.budget.Now())
+	}
+	c.jobs.mu.Unlock()
+
+	c.native.answer(origin, t, verdictFailed, failureDetail(markedDetail(unconvertedMark, []byte(cause.Error())), 0), nil)
+}
+
 // freePlaces tells the senders of a worker's jobs that it has left its group.
 func (c *Client) freePlaces(worker *subscription) {
 	if worker.work.busy.Load() == 0 {

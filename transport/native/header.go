@@ -123,9 +123,8 @@ func (c *converter) message(ev *delivery.Event) Msg {
 
 // appendMessage converts an event to a message. A message with headers is appended to dst; any other points into the event.
 func appendMessage(dst []byte, parts *proto.Event) ([]byte, Msg) {
-	const version = "NATS/1.0\r\n"
 	start := len(dst)
-	b := append(dst, version...)
+	b := append(dst, headerVersion...)
 	if string(parts.Operation) != DefaultOperation {
 		b = appendValue(append(b, headerOperation...), parts.Operation)
 	}
@@ -137,7 +136,7 @@ func appendMessage(dst []byte, parts *proto.Event) ([]byte, Msg) {
 		b, payload = append(b, headerEncapsulation+": true\r\n"...), parts.Encaps
 	}
 	b = appendContext(b, parts.Context)
-	if len(b) == start+len(version) {
+	if len(b) == start+len(headerVersion) {
 		return b[:start], Msg{Data: payload}
 	}
 	b = append(append(b, "\r\n"...), payload...)

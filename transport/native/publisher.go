@@ -144,7 +144,8 @@ func (p *publisher) Commit() {
 }
 
 // Answer delivers a message to one matching subscription of the client itself. It prefers an inbox to a pattern such as ">".
-func (p *publisher) Answer(name []byte, m Msg) {
+// It reports whether the client has such a subscription.
+func (p *publisher) Answer(name []byte, m Msg) (delivered bool) {
 	p.Commit()
 	r := &p.router
 	r.address(name, 0)
@@ -156,11 +157,13 @@ func (p *publisher) Answer(name []byte, m Msg) {
 	bundle := r.bundle(msgs)
 	for _, s := range r.matches {
 		if s.client == r.from && r.give(s, msgs, bundle, r.native.budget.Now()) > 0 {
+			delivered = true
 			break
 		}
 	}
 	clear(r.matches)
 	r.release(bundle)
+	return delivered
 }
 
 // messageSink is a delivery.Sink that routes the original message instead of the event converted from it.

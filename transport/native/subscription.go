@@ -82,31 +82,40 @@ func (s *subscription) load() int {
 // Subscribe subscribes to the matching subjects, in a queue group unless group is empty. It does nothing if the id is
 // in use. It returns an *access.Denial if the client's grant permits none of the subjects.
 func (c *Client) Subscribe(id, subjects, group string) error {
+	return c.subscribe(slot{id: id}, subjects, group)
+}
+
+// SubscribeJSON is like [Client.Subscribe], and sets [Delivery.JSON] for the subscription's messages.
+func (c *Client) SubscribeJSON(id, subjects, group string) error {
+	return c.subscribe(slot{id: id, json: true}, subjects, group)
+}
+
+func (c *Client) subscribe(as slot, subjects, group string) error {
 	if !subject.ValidPattern(subjects) || len(subjects)+len(group) > math.MaxUint16 {
 		return ErrInvalidSubject
 	}
 	c.Commit()
 	n, s := c.native, newSubscription(pattern{subjects, group})
-	s.id, s.client = id, c
+	s.id, s.client = as.id, c
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if g := c.guard.Load(); !g.maySubscribe(subjects) {
 		return g.permissions.Deny(access.Subscribe, subjects)
 	}
-	if c.leaving || c.subs[id] != nil {
+	if c.leaving || c.subs[s.id] != nil {
 		return nil
 	}
 	if c.load+s.load() > maxClientSubscriptions || n.load+s.load() > maxNodeSubscriptions {
 		return ErrTooManySubscriptions
 	}
-	if ok := c.assignSlot(s); !ok {
+	if ok := c.assignSlot(s, as); !ok {
 		return ErrTooManySubscriptions
 	}
 	if _, subscribed := n.clients[c]; !subscribed {
 		n.clients[c] = struct{}{}
 		c.queue.setLimits(n.limits)
 	}
-	c.subs[id] = s
+	c.subs[s.id] = s
 	c.register(s)
 	n.addInlets()
 	c.subscribed, c.unsettled, c.unannounced = n.seq, n.seq, true
@@ -214,23 +223,29 @@ func (c *Client) count(s *subscription, change int) {
 	}
 }
 
-func (c *Client) assignSlot(s *subscription) (ok bool) {
+func (c *Client) assignSlot(s *subscription, as slot) (ok bool) {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.byTopic == nil {
 		q.byTopic = map[topics.ID]*tally{}
 	}
-	s.slot, ok = c.slots.assign(s.id, q)
+	s.slot, ok = c.slots.assign(as, q)
 	return ok
 }
 
 // slots assigns each subscription of a client a number, for use in queue tags. A number is reused only when no queued
 // message carries it.
 type slots struct {
-	ids     []string
+	list    []slot
 	bytes   int // approximate memory use
 	retired []retiredSlot
+}
+
+// slot is what the writer must know of a subscription, also after that has ended.
+type slot struct {
+	id   string
+	json bool
 }
 
 type retiredSlot struct {
@@ -245,19 +260,19 @@ const (
 	maxSlotBytes = maxClientSubscriptions * (256 + slotBytes)
 )
 
-func (s *slots) assign(id string, q *queue) (slot int, ok bool) {
+func (s *slots) assign(as slot, q *queue) (number int, ok bool) {
 	switch {
 	case len(s.retired) > 0 && q.passed(s.retired[0].mark):
-		slot, s.retired = s.retired[0].slot, s.retired[1:]
+		number, s.retired = s.retired[0].slot, s.retired[1:]
 	case s.bytes > maxSlotBytes:
 		return 0, false
 	default:
-		slot, s.ids = len(s.ids), append(s.ids, "")
+		number, s.list = len(s.list), append(s.list, slot{})
 		s.bytes += slotBytes
 	}
-	s.bytes += len(id) - len(s.ids[slot])
-	s.ids[slot] = id
-	return slot, true
+	s.bytes += len(as.id) - len(s.list[number].id)
+	s.list[number] = as
+	return number, true
 }
 
 func (s *slots) retire(slot int, mark uint64) { s.retired = append(s.retired, retiredSlot{slot, mark}) }

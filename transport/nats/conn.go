@@ -16,6 +16,7 @@ import (
 	"floe/transport/internal/tcpinfo"
 	"floe/transport/native"
 	"floe/transport/socket"
+	"floe/transport/typed"
 )
 
 const (
@@ -51,6 +52,8 @@ type conn struct {
 	unwatch   func() // ends the watch of access
 	replied   bool   // the current read has queued replies in out
 	accepted  uint64 // messages that the client has published
+	fromJSON  typed.Session
+	encoded   *encodedMessages // nil unless the current read has JSON
 
 	published  atomic.Uint64 // the value of accepted at the last flush
 	mayPublish atomic.Bool
@@ -84,6 +87,7 @@ func newConn(s *Server, id uint64, tcp, nc net.Conn, name string) *conn {
 	if plain := socket.Wrap(nc); plain != nil {
 		c.in, c.out.uncopied = plain, uncopied
 	}
+	c.fromJSON, c.out.toJSON = s.config.Converter.Session(), s.config.Converter.Session()
 	c.out.direct, _ = c.in.(pusher)
 	c.out.space.L = &c.out.mu
 	c.settled = c.out.releaseLine
@@ -136,6 +140,7 @@ func (c *conn) read() {
 			violation = err
 		}
 		c.flush()
+		c.releaseEncoded()
 		if text, ok := violation.(protocolError); ok {
 			c.server.logViolation(c.tcp, text, b)
 			c.fail(text)

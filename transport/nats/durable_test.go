@@ -17,6 +17,7 @@ import (
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/delivery"
+	"floe/transport/ice/proto"
 	"floe/transport/native"
 )
 
@@ -52,7 +53,8 @@ func startDurable(t *testing.T, spoolBytes int64) *durableNode {
 	n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: n.spool, SpoolBytes: spoolBytes})
 	t.Cleanup(budget.Close)
-	n.hub = delivery.New(delivery.Config{Cluster: n, Opener: n, Budget: budget})
+	record := func(string, delivery.Recipient, time.Time, proto.Event) []byte { return []byte("{}\n") }
+	n.hub = delivery.New(delivery.Config{Cluster: n, Opener: n, Budget: budget, Record: record})
 	n.native = native.New(native.Config{Node: "n1", Cluster: n, Hub: n.hub})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -26,6 +26,8 @@ type encoder struct {
 	pieces  net.Buffers // slices of buf, interleaved with uncopied payloads
 	cut     int         // length of the prefix of buf that is already in pieces
 	scratch net.Buffers // a copy of pieces, because writing modifies its argument
+
+	jsonEncoding
 }
 
 var encoders = sync.Pool{New: func() any { return new(encoder) }}
@@ -44,52 +46,62 @@ func (e *encoder) finish() net.Buffers {
 }
 
 // messages encodes the deliveries in e.taken until the buffer holds writeBytes.
-func (e *encoder) messages(headers bool, uncopied int) {
+func (e *encoder) messages(o *output) {
+	headers := o.headers.Load()
+	for ; e.next < len(e.taken); e.next++ {
+		if d := &e.taken[e.next]; d.JSON {
+			e.jsonMessages(o, d)
+		} else {
+			e.rawMessages(d, headers, o.uncopied)
+		}
+		if len(e.buf) >= writeBytes {
+			return
+		}
+	}
+}
+
+// rawMessages encodes messages as they were published, until d has none left or the buffer holds writeBytes.
+func (e *encoder) rawMessages(d *native.Delivery, headers bool, uncopied int) {
 	b := e.buf
 	var m native.Msg
-	for ; e.next < len(e.taken); e.next++ {
-		d := &e.taken[e.next]
-		var line []byte // the last control line; reused while the sizes stay the same
-		header, size := -1, -1
-		for d.Next(&m) {
-			if !headers {
-				m.Data, m.Header = m.Data[m.Header:], 0
-			}
-			if len(m.Data) == size && m.Header == header && len(m.Reply) == 0 {
-				b = append(b, line...)
-			} else {
-				start := len(b)
-				if b = appendControl(b, d, &m); len(m.Reply) == 0 {
-					line, header, size = b[start:], m.Header, len(m.Data)
-				}
-			}
-			if len(m.Data) < uncopied {
-				b = append(b, m.Data...)
-			} else {
-				e.pieces, e.cut = append(e.pieces, b[e.cut:], m.Data), len(b)
-			}
-			if b = append(b, "\r\n"...); len(b) >= writeBytes {
-				e.buf = b
-				return
+	var line []byte // the last control line; reused while the sizes stay the same
+	header, size := -1, -1
+	for len(b) < writeBytes && d.Next(&m) {
+		if !headers {
+			m.Data, m.Header = m.Data[m.Header:], 0
+		}
+		if len(m.Data) == size && m.Header == header && len(m.Reply) == 0 {
+			b = append(b, line...)
+		} else {
+			start := len(b)
+			b = appendControl(b, d.Subject, d.ID, m.Reply, m.Header, len(m.Data))
+			if len(m.Reply) == 0 {
+				line, header, size = b[start:], m.Header, len(m.Data)
 			}
 		}
+		if len(m.Data) < uncopied {
+			b = append(b, m.Data...)
+		} else {
+			e.pieces, e.cut = append(e.pieces, b[e.cut:], m.Data), len(b)
+		}
+		b = append(b, "\r\n"...)
 	}
 	e.buf = b
 }
 
-// appendControl appends the control line of a MSG or HMSG.
-func appendControl(b []byte, d *native.Delivery, m *native.Msg) []byte {
-	if m.Header > 0 {
+// appendControl appends the control line of a MSG or HMSG. size includes the header block.
+func appendControl(b, subject []byte, id string, reply []byte, header, size int) []byte {
+	if header > 0 {
 		b = append(b, 'H')
 	}
-	b = append(append(b, "MSG "...), d.Subject...)
-	b = append(append(b, ' '), d.ID...)
-	if len(m.Reply) > 0 {
-		b = append(append(b, ' '), m.Reply...)
+	b = append(append(b, "MSG "...), subject...)
+	b = append(append(b, ' '), id...)
+	if len(reply) > 0 {
+		b = append(append(b, ' '), reply...)
 	}
-	if m.Header > 0 {
-		b = strconv.AppendInt(append(b, ' '), int64(m.Header), 10)
+	if header > 0 {
+		b = strconv.AppendInt(append(b, ' '), int64(header), 10)
 	}
-	b = strconv.AppendInt(append(b, ' '), int64(len(m.Data)), 10)
+	b = strconv.AppendInt(append(b, ' '), int64(size), 10)
 	return append(b, "\r\n"...)
 }

@@ -130,18 +130,28 @@ func (c *conn) pong() {
 }
 
 func (c *conn) subscribe(op *operation) {
-	id, sub := string(op.id), clients.Subscription{Pattern: string(op.subject), Group: string(op.group)}
+	pattern, asJSON := cutJSONPrefix(op.subject)
+	id, sub := string(op.id), clients.Subscription{Pattern: string(pattern), Group: string(op.group)}
+	if asJSON && !c.options.Headers { // it could not tell an event from a failure, or learn the operation
+		c.reply(subscriptionViolation(op, jsonNeedsHeaders))
+		return
+	}
 	if native.LiteralSubject(sub.Pattern) && len(c.client.WithheldTopics(sub.Pattern, sub.Group)) > 0 {
-		c.refuseWorker(id, sub)
+		c.refuseSubscription(id, sub, c.workerDenial(sub), subscriptionViolation(op, workerNeedsRole))
 		return
 	}
 
-	switch err := c.client.Subscribe(id, sub.Pattern, sub.Group); {
+	subscribe := c.client.Subscribe
+	if asJSON {
+		subscribe = c.client.SubscribeJSON
+		c.out.converts.Store(true)
+	}
+	switch err := subscribe(id, sub.Pattern, sub.Group); {
 	case err == nil:
 		c.acknowledge()
 		c.noteSubscribed(sub)
 	case errors.As(err, new(*access.Denial)):
-		c.refuseSubscription(id, sub, err, subscriptionViolation(sub.Pattern, sub.Group))
+		c.refuseSubscription(id, sub, err, subscriptionViolation(op, ""))
 	case errors.Is(err, native.ErrInvalidSubject):
 		c.reply(errSubject.line())
 	default:
@@ -168,6 +178,12 @@ func (c *conn) publish(op *operation) error {
 		return errLine
 	}
 	msg := native.Msg{Reply: reply, Data: op.msg.Data, Header: op.msg.Header}
+	if _, asJSON := cutJSONPrefix(op.subject); asJSON {
+		if err := c.encodeJSON(subject, &msg); err != nil {
+			c.refuseJSON(op.subject, reply, err)
+			return nil
+		}
+	}
 	unserved := isJetStreamRequest(subject, reply)
 	if len(reply) > 0 && !unserved && c.client.HasReceipts(subject) {
 		c.publishForReceipt(subject, &msg)

@@ -11,7 +11,7 @@ import (
 )
 
 // checkPublish applies the client's role and grant to a PUB or HPUB, and returns the subjects under which the message
-// travels. If they forbid it, it replies with an error and returns false.
+// travels, without the prefix for JSON. If they forbid it, it replies with an error and returns false.
 func (c *conn) checkPublish(subject, reply []byte) (to, replyTo []byte, ok bool) {
 	to = subject
 	// A JetStream request reaches no subscriber. A denial would make it time out, and suggest that a wider grant helps.
@@ -29,6 +29,10 @@ func (c *conn) checkPublish(subject, reply []byte) (to, replyTo []byte, ok bool)
 
 // checkReply is the part of checkPublish that concerns the reply subject.
 func (c *conn) checkReply(reply []byte) (replyTo []byte, ok bool) {
+	if _, asJSON := cutJSONPrefix(reply); asJSON {
+		c.reply(explainedViolation("Publish with Reply of", string(reply), errJSONReply))
+		return nil, false
+	}
 	replyTo, err := c.client.ReplySubject(reply)
 	if err != nil {
 		c.deny(err, violation("Publish with Reply of", string(reply)))
@@ -38,17 +42,19 @@ func (c *conn) checkReply(reply []byte) (replyTo []byte, ok bool) {
 }
 
 // checkDestination is the part of checkPublish that concerns the message's own subject.
-func (c *conn) checkDestination(subject []byte) (to []byte, ok bool) {
-	if !c.checkRole(subject) {
+func (c *conn) checkDestination(written []byte) (to []byte, ok bool) {
+	if !c.checkRole(written) {
 		return nil, false
 	}
+	subject, _ := cutJSONPrefix(written)
 	// An answer to a request starts with an underscore, and may have to be translated.
-	if c.access.MayPublishSubject(subject) && subject[0] != '_' {
+	if c.access.MayPublishSubject(subject) && (len(subject) == 0 || subject[0] != '_') {
 		return subject, true
 	}
 	to, err := c.client.Destination(subject)
 	if denial, denied := errors.AsType[*access.Denial](err); denied {
-		c.deny(denial, violation("Publish to", denial.What))
+		prefix := written[:len(written)-len(subject)] // clients find their request by the subject
+		c.deny(denial, violation("Publish to", string(prefix)+denial.What))
 		return nil, false
 	}
 	return to, true
@@ -57,7 +63,8 @@ func (c *conn) checkDestination(subject []byte) (to []byte, ok bool) {
 // checkRole replies with an error and returns false if the client's role may not publish.
 func (c *conn) checkRole(subject []byte) bool {
 	if !c.mayPublish.Load() {
-		c.deny(c.roleDenial(string(subject)), roleViolation(string(subject)))
+		name, _ := cutJSONPrefix(subject)
+		c.deny(c.roleDenial(string(name)), roleViolation(string(subject)))
 		return false
 	}
 	return true
@@ -79,12 +86,17 @@ func roleViolation(subject string) string {
 	return protocolError(fmt.Sprintf("Permissions Violation for Publish to %q: a reply needs the role publish", subject)).line()
 }
 
-// subscriptionViolation is the violation of a SUB. Clients find the subscription by its subject and its queue group.
-func subscriptionViolation(pattern, group string) string {
-	if group == "" {
-		return violation("Subscription to", pattern)
+// subscriptionViolation is the violation of a SUB, with a reason unless that is empty. Clients find the subscription by
+// its queue group, and by its subject as they wrote it.
+func subscriptionViolation(sub *operation, reason string) string {
+	text := fmt.Sprintf("Permissions Violation for Subscription to %q", sub.subject)
+	if len(sub.group) > 0 {
+		text += fmt.Sprintf(" using queue %q", sub.group)
 	}
-	return violation(fmt.Sprintf("Subscription to %q using queue", pattern), group)
+	if reason != "" {
+		text += ": " + reason
+	}
+	return protocolError(text).line()
 }
 
 // suspensionNotice announces that a subscription receives nothing for now.

@@ -12,6 +12,7 @@ import (
 
 	"floe/transport/native"
 	"floe/transport/socket"
+	"floe/transport/typed"
 )
 
 const (
@@ -32,11 +33,15 @@ type output struct {
 	client   *native.Client
 	timeout  time.Duration
 	headers  atomic.Bool
+	// converts is set once the client has subscribed to JSON. No publisher's goroutine becomes the writer then.
+	converts atomic.Bool
 	// ended is called once, after the last line or an error.
 	ended func(error)
 
 	requests atomic.Int64 // pending write requests; the goroutine that raises it from 0 becomes the writer
-	encoder  *encoder     // used only by the writer
+	// Used only by the writer.
+	encoder *encoder
+	toJSON  typed.Session
 
 	mu    sync.Mutex
 	lines []line
@@ -154,7 +159,7 @@ func (o *output) Flush() {
 		return
 	}
 	var rest net.Buffers
-	for i := 0; o.direct != nil && len(rest) == 0 && i < directWrites; i++ {
+	for i := 0; o.direct != nil && len(rest) == 0 && i < directWrites && !o.converts.Load(); i++ {
 		if rest = o.next(); rest == nil {
 			return
 		}
@@ -228,10 +233,13 @@ func (o *output) next() net.Buffers {
 // encode returns the buffers of one write, and whether the last line has been encoded.
 func (o *output) encode(e *encoder) (v net.Buffers, last bool) {
 	e.reset()
-	e.messages(o.headers.Load(), o.uncopied)
-	if len(e.buf) == 0 {
+	e.messages(o)
+	for len(e.buf) == 0 { // a worker's events that cannot be converted add nothing
 		last = o.take(e)
-		e.messages(o.headers.Load(), o.uncopied)
+		if len(e.taken) == 0 {
+			break
+		}
+		e.messages(o)
 	}
 	return e.finish(), last
 }

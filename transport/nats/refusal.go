@@ -37,12 +37,6 @@ func (c *conn) refuseSubscription(id string, sub clients.Subscription, denial er
 	c.deny(denial, line)
 }
 
-// refuseWorker answers the SUB of a client whose role keeps it from being a worker, if the SUB names nothing else.
-func (c *conn) refuseWorker(id string, sub clients.Subscription) {
-	text := fmt.Sprintf("Permissions Violation for Subscription to %q using queue %q: %s", sub.Pattern, sub.Group, workerNeedsRole)
-	c.refuseSubscription(id, sub, c.workerDenial(sub), protocolError(text).line())
-}
-
 func (c *conn) workerDenial(sub clients.Subscription) error {
 	d := c.applied.Load()
 	denial := &access.Denial{Who: d.Client.Name, Action: access.Subscribe, What: sub.Pattern}

@@ -31,6 +31,7 @@ import (
 	"floe/transport/seldom"
 	"floe/transport/socket"
 	"floe/transport/standing"
+	"floe/transport/typed"
 )
 
 // Listener is the name of the listener in flags, metrics and member addresses.
@@ -58,6 +59,7 @@ type Config struct {
 		Changed() <-chan struct{}
 	}
 	Native      *native.Native
+	Converter   *typed.Converter
 	TLS         *tls.Config
 	MaxPayload  int
 	SendTimeout time.Duration

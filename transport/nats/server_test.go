@@ -23,6 +23,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/internal/tcpinfo"
 	"floe/transport/native"
+	"floe/transport/typed"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -61,6 +62,7 @@ func (n *node) serve(config Config) {
 	l, log := memnet.Listen(n.t), hclog.NewNullLogger()
 	config.MaxPayload, config.SendTimeout = 1<<20, cmp.Or(config.SendTimeout, time.Minute)
 	config.Log, config.Audit = cmp.Or(config.Log, log), log
+	config.Converter = typed.New(config.Cluster.View, config.Log)
 	n.server, n.address = New(config), l.Addr().String()
 	go n.server.Serve(withSendQueues{l})
 	n.t.Cleanup(func() { n.server.Shutdown(n.t.Context()) })

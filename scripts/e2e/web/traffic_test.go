@@ -74,8 +74,9 @@ func apply(t *testing.T, n *floetest.Node, script string) {
 func TestPageWithTraffic(t *testing.T) {
 	t.Parallel()
 	slice := harness.TempFile(t, "module Demo { interface Pager { void say(string text); } }")
-	c := floetest.StartCluster(t, 3, withNATS, "--slice="+slice)
+	c := floetest.StartCluster(t, 3, withNATS)
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	n1.Must("slice", "load", slice, "--yes")
 	apply(t, n1, "create orders payments shipping audit alerts\nlink orders shipping 5\nlink orders audit\n"+
 		"link orders alerts 1\nlink payments audit\n")
 	endpoints := []string{

@@ -22,6 +22,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
 	"floe/transport/standing"
+	"floe/transport/typed"
 )
 
 // errAbsent is the result of a call that needs a part which the test has not supplied.
@@ -54,6 +55,7 @@ func NewServer(c http.Config) *http.Server {
 	c.Orphans = cmp.Or[http.Orphans](c.Orphans, hub)
 	c.Log = cmp.Or(c.Log, hclog.NewNullLogger())
 	c.Audit = cmp.Or(c.Audit, c.Log)
+	c.Converter = cmp.Or(c.Converter, typed.New(c.Cluster.View, c.Log))
 
 	completeFunctions(&c)
 	return http.New(c)

@@ -23,6 +23,9 @@ type Publish struct {
 	// Data is the payload. Ice subscribers receive it as one sequence<byte>, or as one string if AsString is set.
 	Data     []byte `json:"data,omitempty"`
 	AsString bool   `json:"as_string,omitempty"`
+	// Args, in place of Data, holds the parameters of Operation as a JSON object. The node encodes them by the cluster's
+	// Slice definitions, which also decide the mode. It is ignored if the event has a payload.
+	Args json.RawMessage `json:"args,omitempty"`
 	// Encapsulation is true if Data is a complete Ice encapsulation, which subscribers receive unchanged.
 	Encapsulation bool `json:"encapsulation,omitempty"`
 	// Mode is the Ice operation mode: 0 for normal, which is the default, 1 for nonmutating or 2 for idempotent.
@@ -36,12 +39,11 @@ type Publish struct {
 	Link *string `json:"link,omitempty"`
 
 	// Time is ignored. It lets a recorded event be published unchanged, as do the following fields.
-	Time      time.Time       `json:"time,omitzero"`
-	Via       *string         `json:"via,omitempty"`
-	Args      json.RawMessage `json:"args,omitempty"`
-	Undecoded string          `json:"undecoded,omitempty"`
-	Missed    uint64          `json:"missed,omitempty"`
-	Gap       string          `json:"gap,omitempty"`
+	Time      time.Time `json:"time,omitzero"`
+	Via       *string   `json:"via,omitempty"`
+	Undecoded string    `json:"undecoded,omitempty"`
+	Missed    uint64    `json:"missed,omitempty"`
+	Gap       string    `json:"gap,omitempty"`
 }
 
 // Event is one line of an event stream. The first line confirms the subscription. Each later line carries an event,
@@ -59,9 +61,10 @@ type Event struct {
 	End bool `json:"end,omitempty"`
 	// Error is set in the last line if the stream fails.
 	Error *Error `json:"error,omitempty"`
-	// Call shows the event's values as text of about 16 KiB at most, if they were requested and the node has Slice files.
+	// Call shows the event's values as text of about 16 KiB at most, if they were requested and the cluster has Slice
+	// definitions.
 	Call string `json:"call,omitempty"`
-	// Undecoded, in place of Call, is the reason why those files do not describe the event.
+	// Undecoded, in place of Call or the event's Args, is the reason why the definitions do not describe the event.
 	Undecoded string `json:"undecoded,omitempty"`
 }
 
@@ -80,7 +83,10 @@ type Received struct {
 	Cost      int32             `json:"cost"`
 	Context   map[string]string `json:"context"`
 	// Data is the payload if that is one sequence<byte> in Ice encoding 1.1, and otherwise the Ice encapsulation.
-	Data []byte `json:"data"`
+	Data []byte `json:"data,omitzero"`
+	// Args replaces Data if the stream has requested it, and the event could be converted. It holds the operation's
+	// parameters as a JSON object, with each long as a string.
+	Args json.RawMessage `json:"args,omitempty"`
 	// Encapsulation is true if Data is a complete Ice encapsulation.
 	Encapsulation bool `json:"encapsulation,omitempty"`
 	// Mode is as in [Publish].

@@ -179,11 +179,22 @@ type Subscription struct {
 	Patterns []string
 	// Name, if not empty, identifies the stream in the list of clients, the status and the log.
 	Name string
+	// Args requests [api.Received.Args] in place of each event's data. An event that the cluster's Slice definitions do not
+	// describe keeps its data, and has the cause in [api.Event.Undecoded].
+	Args bool
+	// Values requests [api.Event.Call] beside each event. It excludes Args.
+	Values bool
 }
 
 // SubscribeTo is like [Client.Subscribe], but also follows patterns.
 func (c *Client) SubscribeTo(ctx context.Context, to Subscription) (*Stream, error) {
 	r := request{method: http.MethodGet, path: "/v1/events", query: url.Values{"topic": to.Topics, "match": to.Patterns}}
+	if to.Args {
+		r.query.Set("args", "true")
+	}
+	if to.Values {
+		r.query.Set("values", "true")
+	}
 	if to.Name != "" {
 		r.header = http.Header{"Floe-Client": {api.Printable(to.Name)}}
 	}

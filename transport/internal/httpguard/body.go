@@ -186,6 +186,8 @@ func (o *overflow) close() {
 type Shape struct {
 	// Items is the size of the largest array or object; an empty one counts as 1.
 	Items int
+	// OuterItems is like Items, for the outermost value and those directly within it.
+	OuterItems int
 	// Fields is the number of items in the outermost value.
 	Fields int
 	// Depth is the maximum nesting of arrays and objects.
@@ -211,7 +213,11 @@ func ShapeOf[T string | []byte](text T) (s Shape) {
 			fallthrough
 		case c == ',' && len(open) > 0:
 			open[len(open)-1]++
-			s = Shape{max(s.Items, open[len(open)-1]), max(s.Fields, open[0]), max(s.Depth, len(open))}
+			items := open[len(open)-1]
+			s.Items, s.Fields, s.Depth = max(s.Items, items), max(s.Fields, open[0]), max(s.Depth, len(open))
+			if len(open) <= 2 {
+				s.OuterItems = max(s.OuterItems, items)
+			}
 		case (c == ']' || c == '}') && len(open) > 0:
 			open = open[:len(open)-1]
 		}

@@ -65,9 +65,10 @@ func decodedShape(d *json.Decoder) (s Shape) {
 		}
 		inner := decodedShape(d)
 		s.Items, s.Depth = max(s.Items, inner.Items), max(s.Depth, inner.Depth)
+		s.OuterItems = max(s.OuterItems, inner.Fields)
 	}
 	_, _ = d.Token()
-	return Shape{max(s.Items, s.Fields, 1), max(s.Fields, 1), s.Depth + 1}
+	return Shape{max(s.Items, s.Fields, 1), max(s.OuterItems, s.Fields, 1), max(s.Fields, 1), s.Depth + 1}
 }
 
 func FuzzShape(f *testing.F) {

@@ -20,7 +20,7 @@ func (c Config) CheckFiles() error {
 	}
 	n := &Node{options: o, log: hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off})}
 	_, err = oldManagerFile(o.NBIConfig)
-	return errors.Join(n.openTLS(), n.loadSlice(), err)
+	return errors.Join(n.openTLS(), err)
 }
 
 // CheckRouteFiles returns an error for each route file that would not load. A node starts nevertheless.

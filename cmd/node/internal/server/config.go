@@ -23,18 +23,16 @@ import (
 type Config struct {
 	NATS NATSConfig
 
-	DataDir         string
-	Bind            string
-	Advertise       string
-	AllowFrom       []netip.Prefix
-	AllowHosts      []string
-	Insecure        []string
-	Slice           []string
-	SliceInterfaces []string
-	LogLevel        string
-	LogFormat       string
-	StopTimeout     time.Duration
-	TLS             certs.Files
+	DataDir     string
+	Bind        string
+	Advertise   string
+	AllowFrom   []netip.Prefix
+	AllowHosts  []string
+	Insecure    []string
+	LogLevel    string
+	LogFormat   string
+	StopTimeout time.Duration
+	TLS         certs.Files
 	// Listen maps a name in ListenerNames to a comma-separated list of HOST:PORT or :PORT. A missing listener is off.
 	Listen map[string]string
 	// AllowFromFor maps a listener to the ranges that replace AllowFrom for it. They also apply with TLS.

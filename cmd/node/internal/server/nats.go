@@ -24,7 +24,7 @@ func (n *Node) makeNATS() error {
 		Node: n.cluster.ID(), Cluster: n.cluster, Native: n.native, Standing: &n.standing, Denied: n.denials.of("nats"),
 		MaxPayload: o.MessageSizeMax, SendTimeout: o.SendTimeout, Log: n.log.Named("nats"), Audit: n.audit,
 		MaxConnections: n.natsLimit(), MaxPerAddress: o.NATS.MaxPerAddress, HideAddresses: o.NATS.Published == "off",
-		RoomElsewhere: n.room.Elsewhere,
+		RoomElsewhere: n.room.Elsewhere, Converter: n.converter,
 	}
 	if o.NATS.address() != "" {
 		config.Published = firstOrNone(n.sockets.published[nats.Listener])

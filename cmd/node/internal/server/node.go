@@ -34,6 +34,7 @@ import (
 	"floe/transport/rmr/probe"
 	"floe/transport/rmr/relay"
 	"floe/transport/standing"
+	"floe/transport/typed"
 	"floe/transport/wire"
 )
 
@@ -77,7 +78,7 @@ type Node struct {
 	directory   *directory.Directory
 	status      statusSources
 	http        *http.Server
-	describe    describer
+	converter   *typed.Converter
 	starting    *http.Starting // serves the HTTP listeners, even before the data is loaded
 	httpResults []chan error   // the result of serving each HTTP listener
 
@@ -117,9 +118,9 @@ func New(c Config) (*Node, error) {
 	n.denials = newDenials(n.audit)
 	n.gate = newGate(n.log.Named("access"))
 	for _, step := range []func() error{
-		n.loadSlice, n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makePresence,
+		n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makePresence,
 		n.makeFederation, n.openBudget,
-		n.makeDelivery, n.makeHandover, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
+		n.makeDelivery, n.makeHandover, n.makeIce, n.makeNative, n.makeConverter, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
 		n.makeKeeper, n.makeStatus, n.makeHTTP,
 	} {
 		if err := step(); err != nil {
@@ -248,30 +249,30 @@ func (n *Node) serveProbes() error {
 func (n *Node) makeHTTP() error {
 	peerAddress, _ := n.cluster.PeerAddress(n.cluster.ID()) // a node knows its own
 	n.http = http.New(http.Config{
-		TLS:      n.httpTLS(),
-		Cluster:  n.audited(),
-		Audit:    n.audit,
-		Denied:   n.denials.of("http"),
-		Nodes:    nodesAPI{n},
-		Standing: &n.standing,
-		Serving:  n.standing.checks(standing.Probe),
-		Behind:   n.nodesBehind,
-		Events:   eventsAPI{n},
-		Patterns: eventsAPI{n},
-		Workers:  n.native.Workers,
-		Describe: n.describe,
-		Clusters: n.federation,
-		Settings: n.options.Settings,
-		Flags:    n.options.Flags,
-		Figures:  n.hub,
-		Failed:   n.hub.FailedDir(),
-		Orphans:  n.hub,
-		Backlogs: backlogsAPI{n},
-		Natives:  n.native,
-		Traffic:  trafficAPI{n},
-		Clients:  n.directory,
-		Apps:     appsFace{n.manager},
-		Log:      n.log.Named("http"),
+		TLS:       n.httpTLS(),
+		Cluster:   n.audited(),
+		Audit:     n.audit,
+		Denied:    n.denials.of("http"),
+		Nodes:     nodesAPI{n},
+		Standing:  &n.standing,
+		Serving:   n.standing.checks(standing.Probe),
+		Behind:    n.nodesBehind,
+		Events:    eventsAPI{n},
+		Patterns:  eventsAPI{n},
+		Workers:   n.native.Workers,
+		Converter: n.converter,
+		Clusters:  n.federation,
+		Settings:  n.options.Settings,
+		Flags:     n.options.Flags,
+		Figures:   n.hub,
+		Failed:    n.hub.FailedDir(),
+		Orphans:   n.hub,
+		Backlogs:  backlogsAPI{n},
+		Natives:   n.native,
+		Traffic:   trafficAPI{n},
+		Clients:   n.directory,
+		Apps:      appsFace{n.manager},
+		Log:       n.log.Named("http"),
 
 		Peers:         n.cluster,
 		EventTraces:   n.hub,
@@ -293,7 +294,8 @@ func (n *Node) makeHTTP() error {
 		FindOriginal:   n.findOriginal,
 
 		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes, n.denials.counts,
-			unclaimedReplies(n.native.UnclaimedReplies)},
+			unclaimedReplies(n.native.UnclaimedReplies),
+			conversionFailures{n.converter}},
 	})
 	n.starting.Attach(n.http)
 	return nil

@@ -34,6 +34,7 @@ func (n *Node) makeStatus() error {
 	s.add("the streams between nodes", finding.Node, n.native.Problems)
 	s.add("the broken streams between nodes", finding.EventsLost, n.native.Losses)
 	s.addMixed("the NATS subscriptions", n.nats.Findings)
+	s.addMixed("the conversions to JSON", n.converter.Findings)
 	s.add("the node's condition", finding.Node, n.standing.problems)
 	s.add("the events from before the start", finding.EventsLost, n.heldDrops.problems)
 	s.add("the publishers with the role read", finding.EventsLost, n.denials.problems)

@@ -16,7 +16,7 @@ func TestPayloadIsEscapedOnlyForATerminal(t *testing.T) {
 	const fields = "a\\tb\t\\xff\t0\tk=\\u000d\t"
 	printTo := func(out io.Writer) error {
 		p := eventPrinter{Session: &command.Session{Process: command.Process{Out: out}}, lines: &lineBuffer{to: out, failed: t.Fail}}
-		if err := p.event(ev); err != nil {
+		if err := p.event(api.Event{Received: ev}); err != nil {
 			return err
 		}
 		return p.finish()

@@ -15,7 +15,6 @@ import (
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/transport/http/api"
-	"floe/transport/slice"
 	"floe/transport/textfile"
 )
 
@@ -39,8 +38,9 @@ If the node fails, the command continues with the next one in --addr. Lines
 that were in flight are named on stderr and not sent again; the exit code is
 then 3.
 
-With --slice, DATA or each line is a JSON object with the parameters of the
-operation that --op names.
+With --args or --slice, DATA or each line is a JSON object with the parameters
+of the operation that --op names. --args uses the cluster's definitions (floe
+slice load), and --slice those in local files.
 
 With --replay, the events that floe sub --json recorded are published again, at
 their original pace and on their original topics. TOPIC is then optional, and
@@ -83,8 +83,10 @@ is then optional.
 Unless the output is a terminal, Ctrl-C first writes the events that still wait
 at the node. A second Ctrl-C ends that, and counts the rest as missed.
 
-With --slice, the parameters of Ice events are shown as values, with --json in
-"args". An event that does not match is shown raw, with the reason. If several
+With --args or --slice, the parameters of Ice events are shown as values, with
+--json in "args". An event that does not match is shown raw, with the reason.
+--args uses the cluster's definitions (floe slice load). It shortens a line to
+16 KiB, and with --json leaves out "data". --slice uses local files. If several
 interfaces define an operation differently, select one with --interface, or
 one for each topic or pattern, as in --interface odo=Odometry,power=Battery.`,
 			Flags: func(f *pflag.FlagSet) {
@@ -103,6 +105,10 @@ one for each topic or pattern, as in --interface odo=Odometry,power=Battery.`,
 
 func runPub(ctx context.Context, s *command.Session, c *command.Call) error {
 	definitions, err := loadSlice(c)
+	set, flag := argsSetter(c, definitions), "--slice"
+	if c.Bool("args") {
+		flag = "--args"
+	}
 	switch {
 	case err != nil:
 		return err
@@ -110,10 +116,10 @@ func runPub(ctx context.Context, s *command.Session, c *command.Call) error {
 		return runReplay(ctx, s, c, definitions)
 	case c.Flags.Changed("speed"):
 		return command.Usagef("--speed needs --replay")
-	case definitions != nil && !c.Flags.Changed("op"):
-		return command.Usagef("--slice needs --op, the operation to call")
-	case definitions != nil && c.Bool("ice-string"):
-		return command.Usagef("--slice and --ice-string are mutually exclusive")
+	case set != nil && !c.Flags.Changed("op"):
+		return command.Usagef("%s needs --op, the operation to call", flag)
+	case set != nil && c.Bool("ice-string"):
+		return command.Usagef("%s and --ice-string are mutually exclusive", flag)
 	}
 	p, err := targetOf(c)
 	if err != nil {
@@ -129,10 +135,14 @@ func runPub(ctx context.Context, s *command.Session, c *command.Call) error {
 			return command.Usagef("--lines is not available in the shell: stdin holds the commands")
 		case len(c.Args) == 2 && c.Args[1] != "-":
 			return command.Usagef("--lines reads stdin and takes no DATA")
+		case set == nil:
+			return publishLines(ctx, s, p)
 		case definitions != nil:
-			return publishCalls(ctx, s, p, definitions)
+			if err := setMode(&p, definitions); err != nil { // an unknown operation fails before the first line
+				return err
+			}
 		}
-		return publishLines(ctx, s, p)
+		return publishCalls(ctx, s, p, set)
 	}
 	if len(c.Args) == 2 {
 		if p.Data, err = s.ReadPayload(c.Args[1]); err != nil {
@@ -141,8 +151,8 @@ func runPub(ctx context.Context, s *command.Session, c *command.Call) error {
 	} else if !s.Shell && mayHoldData(s.In) { // reading it would take the input of a shell loop
 		console.Fprintf(s.Err, "warning: the event is empty, because DATA is missing; give - to read stdin, or '' for no data\n")
 	}
-	if definitions != nil {
-		if err := setArgs(&p, definitions, []byte(textfile.Normalize(string(p.Data)))); err != nil {
+	if set != nil {
+		if err := set(&p, []byte(textfile.Normalize(string(p.Data)))); err != nil {
 			return err
 		}
 	}
@@ -187,14 +197,11 @@ func targetOf(c *command.Call) (api.Publish, error) {
 }
 
 // publishCalls publishes one event for each line of stdin, which has its arguments.
-func publishCalls(ctx context.Context, s *command.Session, template api.Publish, definitions *slice.Selection) error {
-	if err := setMode(&template, definitions); err != nil {
-		return err
-	}
+func publishCalls(ctx context.Context, s *command.Session, template api.Publish, set func(*api.Publish, []byte) error) error {
 	r := replay{Session: s}
 	return r.connectAndRun(ctx, s.In, func(args []byte) (replayStep, error) {
 		ev := template
-		return replayStep{event: &ev}, setArgs(&ev, definitions, args)
+		return replayStep{event: &ev}, set(&ev, args)
 	})
 }
 

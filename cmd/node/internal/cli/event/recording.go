@@ -13,8 +13,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
+	"floe/transport/http/eventargs"
 	"floe/transport/http/eventjson"
 	"floe/transport/slice"
 )
@@ -27,6 +27,7 @@ type recording struct {
 	speed       float64
 	redirect    *api.Publish     // has the topic or subject of all events; may be nil
 	definitions *slice.Selection // may be nil
+	nodeEncodes bool             // the node encodes the args
 
 	sources map[string]bool // the topics so far
 	latest  time.Time
@@ -86,21 +87,28 @@ func (r *recording) parse(text []byte) (replayStep, error) {
 	}
 	step.event, step.due = ev, r.dueAt(ev.Time)
 	ev.Mode = cmp.Or(ev.Mode, new(uint8)) // keeps the context of a line from an older release; see api.Publish.Cost
-	ev.Time, ev.Via, ev.Args, ev.Undecoded, ev.Missed, ev.Gap = time.Time{}, nil, nil, "", 0, ""
+	ev.Time, ev.Via, ev.Undecoded, ev.Missed, ev.Gap = time.Time{}, nil, "", 0, ""
+	if !r.nodeEncodes {
+		ev.Args = nil
+	}
 	return step, nil
 }
 
 // useArgs encodes the values of a line without a payload. Otherwise it checks that they were not edited in vain.
 func (r *recording) useArgs(ev *api.Publish, hasPayload bool) error {
 	switch {
-	case ev.Args == nil, hasPayload && r.definitions == nil:
+	case ev.Args == nil, r.nodeEncodes && !hasPayload:
+		return nil
+	case r.nodeEncodes: // the node would ignore edited values
+		return errors.New(`the line has "args" and "data"; delete "data", or leave out --args`)
+	case hasPayload && r.definitions == nil:
 		return nil
 	case r.definitions == nil:
-		return errors.New(`a line with "args" and without "data" needs --slice`)
+		return errors.New(`a line with "args" and without "data" needs --slice or --args`)
 	case !hasPayload:
 		return setArgs(ev, r.definitions, ev.Args)
 	}
-	recorded, err := r.definitions.For(ev.Topic, ev.Subject).JSON(ev.Operation, server.Encapsulation(&api.Received{Data: ev.Data, Encapsulation: ev.Encapsulation}))
+	recorded, err := r.definitions.For(ev.Topic, ev.Subject).JSON(ev.Operation, eventargs.Encapsulation(&api.Received{Data: ev.Data, Encapsulation: ev.Encapsulation}))
 	if err != nil || bytes.Equal(recorded, ev.Args) {
 		return err
 	}

@@ -55,7 +55,7 @@ func runReplay(ctx context.Context, s *command.Session, c *command.Call, definit
 	if len(c.Args) == 2 {
 		return command.Usagef("--replay takes no DATA")
 	}
-	source := recording{definitions: definitions, sources: map[string]bool{}}
+	source := recording{definitions: definitions, nodeEncodes: c.Bool("args"), sources: map[string]bool{}}
 	source.speed, _ = parseSpeed(c.Text("speed")) // validated when it was set
 	if len(c.Args) == 1 || c.Bool("subject") {
 		target, err := targetOf(c)

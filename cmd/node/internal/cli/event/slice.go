@@ -2,6 +2,7 @@ package event
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -13,8 +14,10 @@ import (
 	"floe/transport/slice"
 )
 
-// sliceFlags are not inherited, because a node's own setting must not change what floe pub makes of its data.
+// sliceFlags are not inherited, because the environment must not change what floe pub makes of its data.
 func sliceFlags(f *pflag.FlagSet) {
+	f.Bool("args", false, "let the node convert values, by the definitions of floe slice load")
+	flagvalue.MarkNotInherited(f, "args")
 	f.Var(&flagvalue.Repeated{Kind: "paths"}, "slice", "Slice files or directories, `PATH[,...]`; may be repeated")
 	f.Var(&flagvalue.Repeated{Kind: "names"}, "interface",
 		"the Slice interfaces to use, for all topics or for a topic or pattern, `[TOPIC=]NAME[,...]`")
@@ -29,6 +32,9 @@ func loadSlice(c *command.Call) (*slice.Selection, error) {
 			return nil, command.Usagef("--interface needs --slice")
 		}
 		return nil, nil
+	}
+	if c.Bool("args") {
+		return nil, command.Usagef("--args and --slice are mutually exclusive")
 	}
 	items := func(flag string) []string {
 		return strings.FieldsFunc(c.Text(flag), func(r rune) bool { return r == ',' })
@@ -62,6 +68,29 @@ func setArgs(p *api.Publish, definitions *slice.Selection, args []byte) (err err
 	p.Data, err = definitions.For(p.Topic, p.Subject).Encode(p.Operation, args)
 	if err != nil {
 		return fmt.Errorf("cannot encode %s: %w", p.Operation, err)
+	}
+	return nil
+}
+
+// setNodeArgs is like setArgs, but leaves the encoding to the node.
+func setNodeArgs(p *api.Publish, args []byte) error {
+	if len(bytes.TrimSpace(args)) == 0 {
+		args = []byte("{}")
+	}
+	if err := json.Unmarshal(args, new(json.RawMessage)); err != nil {
+		return fmt.Errorf("cannot encode %s: the arguments are not JSON: %w", p.Operation, err)
+	}
+	p.Data, p.Args = nil, args
+	return nil
+}
+
+// argsSetter returns the function that gives an event its arguments, or nil if the flags name no definitions.
+func argsSetter(c *command.Call, definitions *slice.Selection) func(*api.Publish, []byte) error {
+	switch {
+	case c.Bool("args"):
+		return setNodeArgs
+	case definitions != nil:
+		return func(p *api.Publish, args []byte) error { return setArgs(p, definitions, args) }
 	}
 	return nil
 }

@@ -14,11 +14,12 @@ import (
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
-	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
+	"floe/transport/http/eventargs"
 	"floe/transport/native"
 	"floe/transport/slice"
+	"floe/transport/typed"
 )
 
 func runSub(ctx context.Context, s *command.Session, c *command.Call) error {
@@ -30,16 +31,22 @@ func runSub(ctx context.Context, s *command.Session, c *command.Call) error {
 	if live && s.Shell && limit == 0 {
 		return command.Usagef("in the shell `sub' needs --count, as it would never end")
 	}
+	if !live && c.Bool("args") {
+		return command.Usagef("--recording uses no node, so it takes --slice in place of --args")
+	}
 	definitions, err := loadSlice(c)
 	if err != nil {
 		return err
 	}
 	to := client.Subscription{Topics: c.Args, Name: c.Text("name")}
+	if c.Bool("args") {
+		to.Args, to.Values = s.JSON, !s.JSON
+	}
 	if c.Bool("match") {
 		to.Topics, to.Patterns = nil, c.Args
 	}
-	p := eventPrinter{Session: s, definitions: definitions, terminal: console.WritesToTerminal(s.Out), limit: limit,
-		lines: &lineBuffer{to: s.Out, failed: func() {}}}
+	p := eventPrinter{Session: s, definitions: definitions, wantsValues: to.Values, terminal: console.WritesToTerminal(s.Out),
+		limit: limit, lines: &lineBuffer{to: s.Out, failed: func() {}}}
 	if live {
 		err = p.printStream(ctx, to)
 	} else {
@@ -65,6 +72,7 @@ type losses struct {
 type eventPrinter struct {
 	*command.Session
 	definitions *slice.Selection // may be nil
+	wantsValues bool             // the node adds them if it has definitions
 	lines       *lineBuffer
 	terminal    bool
 	limit       int // of events; 0 for none
@@ -90,7 +98,7 @@ func (p *eventPrinter) printLine(ev api.Event) error {
 		return nil
 	}
 	p.printed++
-	return p.event(ev.Received)
+	return p.event(ev)
 }
 
 // notice writes to stderr, after the events that precede it.
@@ -110,14 +118,16 @@ func (p *eventPrinter) finish() (err error) {
 	return cmp.Or(err, p.lines.flush())
 }
 
-func (p *eventPrinter) event(ev *api.Received) (err error) {
+// event prints a line that has an event.
+func (p *eventPrinter) event(from api.Event) (err error) {
+	ev := from.Received
 	if !p.JSON {
-		_, err = console.Fprintf(p.lines, "%s\t%s\t%d\t%s\t%s\n", ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), p.text(ev))
+		_, err = console.Fprintf(p.lines, "%s\t%s\t%d\t%s\t%s\n", ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), p.text(from))
 		return err
 	}
-	line := recordedEvent{Received: ev}
+	line := recordedEvent{Received: ev, Args: ev.Args, Undecoded: from.Undecoded}
 	if p.definitions != nil {
-		if line.Args, err = p.definitions.For(ev.Topic, ev.Subject).JSON(ev.Operation, server.Encapsulation(ev)); err != nil {
+		if line.Args, err = p.definitions.For(ev.Topic, ev.Subject).JSON(ev.Operation, eventargs.Encapsulation(ev)); err != nil {
 			line.Undecoded = err.Error()
 		}
 	}
@@ -138,15 +148,27 @@ func (p *eventPrinter) record(line recordedEvent) error {
 }
 
 // text returns an event's values, or its payload and the reason why it has no values.
-func (p *eventPrinter) text(ev *api.Received) console.Verbatim {
-	if p.definitions == nil {
-		return p.Data(payloadText(ev))
+func (p *eventPrinter) text(line api.Event) console.Verbatim {
+	ev := line.Received
+	if p.definitions != nil {
+		var err error
+		line.Call, err = p.definitions.For(ev.Topic, ev.Subject).Text(ev.Operation, eventargs.Encapsulation(ev))
+		if err != nil {
+			line.Undecoded = err.Error()
+		}
 	}
-	text, err := p.definitions.For(ev.Topic, ev.Subject).Text(ev.Operation, server.Encapsulation(ev))
-	if err != nil {
-		return console.Verbatim(console.Sprintf("%s\tnot decoded: %v", p.Data(payloadText(ev)), err))
+
+	switch {
+	case line.Undecoded != "":
+		return console.Verbatim(console.Sprintf("%s\tnot decoded: %s", p.Data(payloadText(ev)), line.Undecoded))
+	case line.Call != "":
+		return p.Data(line.Call)
+	case ev.Args != nil: // from a recording
+		return p.Data(console.LineText(ev.Args))
+	case p.wantsValues:
+		return console.Verbatim(console.Sprintf("%s\tnot decoded: %v", p.Data(payloadText(ev)), typed.ErrNoDefinitions))
 	}
-	return p.Data(text)
+	return p.Data(payloadText(ev))
 }
 
 // payloadText formats an event's payload as one line. The parameters of an operation can look like one sequence<byte>
@@ -154,7 +176,7 @@ func (p *eventPrinter) text(ev *api.Received) console.Verbatim {
 func payloadText(ev *api.Received) string {
 	mayBeTyped := ev.Operation != native.DefaultOperation && (len(ev.Data) == 0 || !console.IsText(ev.Data, "\t\r\n"))
 	if ev.Encapsulation || mayBeTyped {
-		return fmt.Sprintf("encapsulation:%x", server.Encapsulation(ev))
+		return fmt.Sprintf("encapsulation:%x", eventargs.Encapsulation(ev))
 	}
 	return console.LineText(ev.Data)
 }

@@ -99,10 +99,14 @@ func (p *eventPrinter) parseRecorded(text []byte) (replayStep, error) {
 	ev.Topic = *cmp.Or(line.Topic, &ev.Subject)
 	step.event = ev
 	if hasPayload {
+		ev.Args = nil
+	}
+	if ev.Args == nil || p.definitions == nil {
 		return step, nil
 	}
-	source := recording{definitions: p.definitions}
-	return step, source.useArgs(ev, false)
+	args := ev.Args
+	ev.Args = nil
+	return step, setArgs(ev, p.definitions, args)
 }
 
 func subscriptionSelects(to client.Subscription, ev *api.Publish) bool {
@@ -119,11 +123,11 @@ func subscriptionSelects(to client.Subscription, ev *api.Publish) bool {
 func asReceived(ev *api.Publish) *api.Received {
 	r := &api.Received{Topic: ev.Topic, Subject: ev.Subject, Operation: cmp.Or(ev.Operation, native.DefaultOperation),
 		Cost: topics.ParseCost([]byte(ev.Context["cost"])), Context: ev.Context, RawContext: ev.RawContext,
-		Data: ev.Data, Encapsulation: ev.Encapsulation, Mode: ev.Mode, Time: ev.Time, Via: ev.Via}
+		Data: ev.Data, Encapsulation: ev.Encapsulation, Mode: ev.Mode, Time: ev.Time, Via: ev.Via, Args: ev.Args}
 	if ev.Cost != nil {
 		r.Cost = *ev.Cost
 	}
-	if len(ev.Data) == 0 {
+	if len(ev.Data) == 0 && ev.Args == nil {
 		r.Data = []byte(ev.Text)
 	}
 	return r

@@ -128,10 +128,6 @@ func nodeSettings(c *server.Config) []setting {
 		{name: "insecure", to: &c.Insecure, value: flagvalue.AddingUp(flagvalue.Insecure(), ","), bare: flagvalue.InsecureByDefault,
 			help: "allow peer, http or both (without a value) to listen beyond loopback without TLS; " +
 				"nats keeps --nats in plaintext"},
-		{name: "slice", to: &c.Slice, value: &flagvalue.Repeated{Kind: "paths"},
-			help: "decode events in the web UI with the Slice files or directories at `PATH[,...]`"},
-		{name: "slice-interface", to: &c.SliceInterfaces, value: &flagvalue.Repeated{Kind: "names"},
-			help: "use the interfaces `[TOPIC=]NAME[,...]` of --slice, for all topics or for a topic or pattern"},
 		{name: "log-level", to: &c.LogLevel, value: flagvalue.Choice("info", "trace", "debug", "info", "warn", "error"),
 			help: "lowest level to log"},
 		{name: "log-format", to: &c.LogFormat, value: flagvalue.Choice("text", "text", "json"), help: "format of the log"},

@@ -1,0 +1,69 @@
+package nats
+
+import (
+	"floe/topics/subject"
+	"floe/transport/native"
+	"floe/transport/typed"
+)
+
+const jsonNeedsHeaders = "JSON needs a client with headers"
+
+// jsonEncoding is the part of an encoder that converts messages to JSON.
+type jsonEncoding struct {
+	// Scratch buffers for one message.
+	subject, header, json []byte
+	// large is the rest of a payload that takes several writes, or nil.
+	large *typed.Large
+}
+
+// jsonMessages encodes the messages of a JSON subscription, until it has none left or the buffer holds writeBytes.
+func (e *encoder) jsonMessages(o *output, d *native.Delivery) {
+	e.subject = append(append(e.subject[:0], subject.JSONPrefix...), d.Subject...)
+
+	var m native.Msg
+	for len(e.buf) < writeBytes {
+		if e.large != nil {
+			e.continueLarge()
+		} else if d.Next(&m) {
+			e.jsonMessage(o, d, &m)
+		} else {
+			return
+		}
+	}
+}
+
+func (e *encoder) jsonMessage(o *output, d *native.Delivery, m *native.Msg) {
+	call := m.Call()
+	operation, encaps := call.Event()
+	var err error
+	e.json, e.large, err = o.toJSON.AppendJSON(e.json[:0], d.Subject, operation, encaps)
+	if err != nil && native.IsAnswer(m.Reply) {
+		o.client.FailUnconverted(m.Reply, err) // a worker would acknowledge an empty message
+		return
+	}
+	if err != nil {
+		o.toJSON.Report(err)
+	}
+
+	e.header = e.header[:0]
+	if o.headers.Load() { // a second CONNECT can turn them off
+		e.header = call.AppendJSONHeader(e.header, err)
+	}
+	size := len(e.header) + len(e.json)
+	if e.large != nil {
+		size += e.large.Len()
+	}
+
+	e.buf = appendControl(e.buf, e.subject, d.ID, m.Reply, len(e.header), size)
+	e.buf = append(append(e.buf, e.header...), e.json...)
+	if e.large == nil {
+		e.buf = append(e.buf, "\r\n"...)
+	}
+}
+
+func (e *encoder) continueLarge() {
+	e.buf = e.large.AppendNext(e.buf)
+	if e.large.Len() == 0 {
+		e.buf, e.large = append(e.buf, "\r\n"...), nil
+	}
+}

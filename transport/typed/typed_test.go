@@ -1,0 +1,305 @@
+package typed
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/cluster/finding"
+	"floe/fsm"
+	"floe/scripts/floetest/virtual"
+	"floe/transport/ice/proto"
+)
+
+const definitions = `module M {
+	struct S { byte b; } sequence<S> Ss;
+	interface A { void set(byte a); idempotent void put(byte p); void many(Ss all); void more(Ss other); }
+	interface B { void set(byte b); }
+}`
+
+// node is a converter whose definitions a test can replace.
+type node struct {
+	*Converter
+	view atomic.Pointer[fsm.View]
+}
+
+func newNode() *node {
+	n := new(node)
+	n.view.Store(new(fsm.View))
+	n.Converter = New(n.view.Load, hclog.NewNullLogger())
+	return n
+}
+
+func (n *node) load(text string, interfaces ...string) *node {
+	n.view.Store(&fsm.View{Slice: &fsm.Slice{Files: []fsm.SliceFile{{Name: "m.ice", Text: text}}, Interfaces: interfaces}})
+	return n
+}
+
+func encapsulate(parameters ...byte) []byte {
+	b, start := proto.BeginEncapsulation(nil, proto.Encoding11)
+	return proto.EndEncapsulation(append(b, parameters...), start)
+}
+
+// structs returns a call of many with n structs that have one value, and its JSON.
+func structs(n int, value byte) (encaps []byte, json string) {
+	item := fmt.Sprintf(`{"b":%d}`, value)
+	json = `{"all":[` + strings.Repeat(item+",", n-1) + item + "]}"
+	return encapsulate(append(proto.AppendSize(nil, n), bytes.Repeat([]byte{value}, n)...)...), json
+}
+
+// convert returns the whole JSON of an event, or the text of the error.
+func convert(s *Session, subject, operation string, encaps []byte) string {
+	out, large, err := s.AppendJSON([]byte("kept "), []byte(subject), []byte(operation), encaps)
+	for large != nil && large.Len() > 0 {
+		out = large.AppendNext(out)
+	}
+	if err != nil {
+		out = append(out, err.Error()...)
+	}
+	text, kept := strings.CutPrefix(string(out), "kept ")
+	if !kept {
+		return "the buffer was overwritten"
+	}
+	return text
+}
+
+func TestResultsAreSharedOnlyBetweenEqualEvents(t *testing.T) {
+	n := newNode().load(definitions, "A", "other=B")
+	first, second := n.Session(), n.Session()
+	for range 2 {
+		for _, s := range []*Session{&first, &second} {
+			for _, c := range []struct {
+				subject, operation string
+				value              byte
+				want               string
+			}{
+				{"t", "set", 1, `{"a":1}`}, {"t", "put", 1, `{"p":1}`}, {"t", "set", 1, `{"a":1}`},
+				{"other", "set", 1, `{"b":1}`}, {"t", "set", 2, `{"a":2}`},
+			} {
+				if got := convert(s, c.subject, c.operation, encapsulate(c.value)); got != c.want {
+					t.Errorf("%+v: got %s", c, got)
+				}
+			}
+		}
+	}
+
+	encaps, want := structs(50_000, 1)
+	if got := convert(&first, "t", "many", encaps); got != want {
+		t.Errorf("got %.100s", got)
+	}
+	if got := convert(&second, "t", "more", encaps); got != strings.Replace(want, "all", "other", 1) {
+		t.Errorf("another operation: got %.100s", got)
+	}
+}
+
+func TestSmallCacheReturnsNoOverwrittenEntry(t *testing.T) {
+	s := newNode().load(definitions, "A").Session()
+	for round := range 3 { // each round fills the ring several times
+		for i := range 600 {
+			encaps, want := structs(1+i*7%1500, byte(i))
+			for range 2 {
+				if got := convert(&s, "t", "many", encaps); got != want {
+					t.Fatalf("round %d, event %d: got %.100s", round, i, got)
+				}
+			}
+		}
+	}
+}
+
+func TestSmallCacheServesTheSecondSubscriber(t *testing.T) {
+	s := newNode().load(definitions, "A").Session()
+	encaps := encapsulate(7)
+	convert(&s, "t", "set", encaps)
+
+	// A marked entry shows where the result comes from.
+	ring := s.converter.small.ring
+	ring[bytes.Index(ring, []byte(`{"a":7}`))+2] = 'X'
+	if got := convert(&s, "t", "set", encaps); got != `{"X":7}` {
+		t.Errorf("got %s, want the cached result", got)
+	}
+}
+
+func TestEachLoadTakesEffectAtTheNextEvent(t *testing.T) {
+	n := newNode()
+	s := n.Session()
+	large, _ := structs(50_000, 1)
+	if got := convert(&s, "t", "set", encapsulate(1)); got != `operation "set": `+ErrNoDefinitions.Error() {
+		t.Errorf("without definitions: got %s", got)
+	}
+
+	for _, name := range []string{"x", "y"} {
+		n.load(strings.NewReplacer("byte a", "byte "+name, "Ss all", "Ss "+name).Replace(definitions), "A")
+		if got := convert(&s, "t", "set", encapsulate(1)); got != `{"`+name+`":1}` {
+			t.Errorf("%s: got %s", name, got)
+		}
+		if got := convert(&s, "t", "many", large); !strings.HasPrefix(got, `{"`+name+`":[`) || len(n.large.results) != 1 {
+			t.Errorf("%s: got %.40s, with %d cached results", name, got, len(n.large.results))
+		}
+	}
+
+	n.view.Store(new(fsm.View))
+	if _, _, err := s.AppendEncapsulation(nil, []byte("t"), []byte("set"), []byte("{}"), 100); !errors.Is(err, ErrNoDefinitions) {
+		t.Errorf("after the removal: got %v", err)
+	}
+	if got, want := n.Stats(), (Stats{Unconverted: 1, Refused: 1}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestJSONIsLimitedTo8MiB(t *testing.T) {
+	s := newNode().load(definitions, "A").Session()
+	const most = (MaxJSON - len(`{"all":[]}`) + 1) / len(`{"b":1},`)
+	for _, count := range []int{8000, 9000, most} { // the second is a small event with large JSON
+		if encaps, want := structs(count, 1); convert(&s, "t", "many", encaps) != want {
+			t.Errorf("%d structs are not converted", count)
+		}
+	}
+
+	encaps, _ := structs(most+1, 1)
+	if _, large, err := s.AppendJSON(nil, []byte("t"), []byte("many"), encaps); large != nil || !errors.Is(err, ErrTooLarge) {
+		t.Errorf("got %v, want %v", err, ErrTooLarge)
+	}
+}
+
+func liveHeap() int {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties the pools
+	runtime.ReadMemStats(&stats)
+	return int(stats.HeapAlloc)
+}
+
+func TestStalledSubscribersHoldNoJSON(t *testing.T) {
+	const subscribers, count = 8, 700_000
+	n := newNode().load(definitions, "A")
+	var stalled []*Large
+	var firstPieces [][]byte
+	before := liveHeap()
+	for i := range subscribers {
+		s := n.Session()
+		encaps, _ := structs(count, byte(i))
+		_, large, err := s.AppendJSON(nil, []byte("t"), []byte("many"), encaps)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stalled, firstPieces = append(stalled, large), append(firstPieces, large.AppendNext(nil))
+	}
+	if grown, most := liveHeap()-before, largeBytes+subscribers*(count+2*pieceBytes); grown > most {
+		t.Errorf("the heap has grown by %d bytes, want at most %d", grown, most)
+	}
+
+	// A load does not change a result in the middle, although the cache has dropped it.
+	n.load("module M { interface A { void many(); } }").definitions()
+	for i, large := range stalled {
+		out := large.AppendNext(firstPieces[i])
+		if len(out) < count {
+			t.Errorf("subscriber %d has %d bytes after its event was converted again, want an eighth more", i, len(out))
+		}
+		for large.Len() > 0 {
+			out = large.AppendNext(out)
+		}
+		if _, want := structs(count, byte(i)); string(out) != want {
+			t.Errorf("subscriber %d has got other JSON", i)
+		}
+	}
+}
+
+func TestLargeCacheDropsWhatWasReadLongestAgo(t *testing.T) {
+	var c largeCache
+	keyOf := func(i byte) largeKey { return largeKey{encaps: [32]byte{i}} }
+	for i := range byte(3) {
+		c.add(keyOf(i), &result{json: make([]byte, MaxJSON)})
+	}
+	c.find(keyOf(0))
+	c.add(keyOf(3), &result{err: ErrTooLarge})
+
+	for i, want := range []bool{true, false, true, true} {
+		if found := c.find(keyOf(byte(i))) != nil; found != want {
+			t.Errorf("result %d: found is %v, want %v", i, found, want)
+		}
+	}
+}
+
+func TestConcurrentSubscribersGetTheirOwnEvents(t *testing.T) {
+	n := newNode().load(definitions, "A")
+	var running sync.WaitGroup
+	for range 4 {
+		running.Go(func() {
+			s := n.Session()
+			for i := range 200 {
+				if encaps, want := structs(1+i*i/3, byte(i)); convert(&s, "t", "many", encaps) != want {
+					t.Errorf("event %d differs", i)
+				}
+			}
+		})
+	}
+	running.Wait()
+}
+
+func TestEncodingReturnsTheModeOrNamesTheFault(t *testing.T) {
+	s := newNode().load(definitions, "A").Session()
+	encode := func(operation, args string, limit int) ([]byte, byte, error) {
+		return s.AppendEncapsulation([]byte{9}, []byte("t"), []byte(operation), []byte(args), limit)
+	}
+
+	if out, mode, err := encode("put", `{"p":3}`, 100); !bytes.Equal(out[1:], encapsulate(3)) || mode != proto.ModeIdempotent || err != nil {
+		t.Errorf("got %x, mode %d, %v", out, mode, err)
+	}
+	if _, _, err := encode("", `{}`, 100); !errors.Is(err, ErrNoOperation) {
+		t.Errorf("got %v, want %v", err, ErrNoOperation)
+	}
+	if out, _, err := encode("put", `{"p":3}`, 3); !errors.Is(err, ErrTooLarge) || len(out) != 1 {
+		t.Errorf("got %x, %v; want the buffer as it was, and %v", out, err, ErrTooLarge)
+	}
+}
+
+func TestFailuresAreReportedUntilALoadOrForTenMinutes(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNode().load(definitions, "A")
+		s := n.Session()
+		fail := func(subject, operation string) {
+			_, _, err := s.AppendJSON(nil, []byte(subject), []byte(operation), encapsulate())
+			s.Report(err)
+		}
+		convert(&s, "t", "set", encapsulate(1))
+		if found := n.Findings(); len(found) > 0 {
+			t.Fatalf("a healthy node reports %v", found)
+		}
+
+		fail("a%20b", "first")
+		time.Sleep(reportFor - time.Second)
+		fail("a%20b", "second")
+		time.Sleep(reportFor - time.Second)
+		found := n.Findings()
+		if len(found) != 1 || found[0].Code != finding.Discarded || found[0].Topic != "a b" {
+			t.Fatalf("got %v", found)
+		}
+		for _, part := range []string{`"a b" cannot be converted to JSON`, `operation "second"`, "floe slice load"} {
+			if !strings.Contains(found[0].Text, part) {
+				t.Errorf("%q lacks %q", found[0].Text, part)
+			}
+		}
+		time.Sleep(time.Second)
+		if found := n.Findings(); len(found) > 0 {
+			t.Errorf("after ten minutes: %v", found)
+		}
+
+		for i := range 3 * maxReported {
+			fail(fmt.Sprint("s", i), "x")
+		}
+		if found := n.Findings(); len(found) != maxReported+1 || !strings.Contains(found[maxReported].Text, "further subjects") {
+			t.Errorf("got %d lines: %v", len(found), found)
+		}
+		if found := n.load(definitions).Findings(); len(found) > 0 {
+			t.Errorf("after a load: %v", found)
+		}
+	})
+}
