@@ -85,7 +85,7 @@ func (d *decoder) checkReference(r reference) {
 	switch {
 	case r.to.class.isA(r.as):
 	case r.to.sliced:
-		d.seek(int(r.to.start))
+		d.in.MoveTo(int(r.to.start))
 		d.path.fail("the class %.100q is not defined", d.nameOf(d.typeID(d.in.Byte())))
 	default:
 		d.path.fail("%s does not derive from %s", r.to.class.name, r.as.name)
@@ -119,7 +119,7 @@ func (d *decoder) instance(marker int) (index int) {
 	start := int32(d.in.Offset())
 	if d.checked { // jump, so that no byte is read again for each instance around it
 		index = sort.Search(d.instances.len, func(i int) bool { return d.instances.at(i).start >= start })
-		d.in.Next(int(d.instances.at(index).end - start))
+		d.in.MoveTo(int(d.instances.at(index).end))
 		return index
 	}
 
@@ -232,13 +232,13 @@ func (d *decoder) checkSlice(flags byte, class *definition) {
 		d.sliceMembers(flags, class)
 	} else if members, table := d.sizedSlice(flags); class != nil {
 		end := d.in.Offset()
-		d.seek(int(members.start))
+		d.in.MoveTo(int(members.start))
 		d.table = table
 		d.sliceMembers(flags, class)
 		if d.in.Offset() != int(members.end) {
 			d.path.fail("the instance of %s has other members", class.name)
 		}
-		d.in.Next(end - int(members.end))
+		d.in.MoveTo(end)
 	}
 	d.table = outer
 	d.tables.truncate(entries)

@@ -50,7 +50,7 @@ func (d *decoder) checkEvent(op *operation, encaps []byte) (err error) {
 	d.checkReferences()
 
 	d.checked = true
-	d.seek(start)
+	d.in.MoveTo(start)
 	return nil
 }
 
@@ -59,21 +59,16 @@ func (d *decoder) reset() {
 	d.encaps, d.in = nil, proto.Decoder{}
 	d.path = d.path[:0]
 	d.checked, d.values = false, 0
-	d.keys.close(0)
+	d.keys.reset()
 	d.instances.truncate(0)
 	d.typeIDs.truncate(0)
 	d.tables.truncate(0)
 	d.table, d.early, d.wrong = table{}, nil, reference{}
 }
 
-func (d *decoder) seek(offset int) {
-	d.in = proto.NewDecoder(d.encaps, d.in.Encoding())
-	d.in.Next(offset)
-}
-
 func (d *decoder) check() {
 	if err := d.in.Err(); err != nil {
-		d.path.fail("%v", err)
+		d.path.failWith(err)
 	}
 }
 
@@ -261,7 +256,7 @@ func (d *decoder) proxy() proto.Proxy {
 	start := d.in.Offset()
 	end := min(start+maxProxy, len(d.encaps))
 	in := proto.NewDecoder(d.encaps[:end], d.in.Encoding())
-	in.Next(start)
+	in.MoveTo(start)
 
 	p := in.Proxy()
 	if err := in.Err(); err != nil && end < len(d.encaps) {
@@ -269,7 +264,7 @@ func (d *decoder) proxy() proto.Proxy {
 	} else if err != nil {
 		d.path.fail("%v", err)
 	}
-	d.in.Next(in.Offset() - start)
+	d.in.MoveTo(in.Offset())
 	return p
 }
 

@@ -69,7 +69,7 @@ var emptyObject = []byte("{}")
 func (e *encoder) reset() {
 	e.doc.text, e.out = nil, nil
 	e.depth, e.given = 0, e.given[:0]
-	e.keys.close(0)
+	e.keys.reset()
 	e.graph.reset()
 }
 
@@ -113,9 +113,8 @@ func (e *encoder) expect(v ref, form byte, want string) {
 
 // string returns the value of a string. It is valid until the next call.
 func (e *encoder) string(v ref) []byte {
-	text, start := e.doc.text, int(e.doc.nodes[v].start)+1
-	if end := skipLiteral(text, start); text[end] == '"' {
-		return text[start:end]
+	if n := &e.doc.nodes[v]; e.doc.text[n.literalEnd] == '"' {
+		return e.doc.text[n.start+1 : n.literalEnd]
 	}
 
 	quoted := e.doc.source(v)

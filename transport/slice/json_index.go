@@ -17,8 +17,9 @@ type document struct {
 type ref int32
 
 type node struct {
-	start int32 // in the text
-	next  ref   // the first node after this one and its contents
+	start      int32 // in the text
+	literalEnd int32 // of a string: its first byte that is not literal, which is usually the closing quote
+	next       ref   // the first node after this one and its contents
 }
 
 // The form of a value is its first byte, except that all numbers have one form.
@@ -42,26 +43,40 @@ func (d *document) index(text []byte) bool {
 	open := ref(none) // the innermost array or object; until it is closed, its next is the one around it
 	inObject := false
 	for at := skipSpace(text, 0); ; {
+		if len(nodes)+2 > cap(nodes) {
+			return false // more brackets are open than the text can close
+		}
+
 		if inObject {
-			nodes = append(nodes, node{int32(at), ref(len(nodes) + 1)})
-			if at = skipName(text, at); at == invalid {
+			if byteAt(text, at) != formString {
+				return false
+			}
+			literalEnd := skipLiteral(text, at+1)
+			nodes = append(nodes, node{int32(at), int32(literalEnd), ref(len(nodes) + 1)})
+			if at = skipColon(text, finishString(text, literalEnd)); at == invalid {
 				return false
 			}
 		}
 
-		if c := byteAt(text, at); c == formObject || c == formArray {
-			nodes = append(nodes, node{int32(at), open})
+		switch c := byteAt(text, at); c {
+		case formObject, formArray:
+			nodes = append(nodes, node{start: int32(at), next: open})
 			open, inObject = ref(len(nodes)-1), c == formObject
 			if at = skipSpace(text, at+1); byteAt(text, at) != closer(inObject) {
 				continue
 			}
-		} else {
-			nodes = append(nodes, node{int32(at), ref(len(nodes) + 1)})
-			if at = skipScalar(text, at); at == invalid {
-				return false
-			}
-			at = skipSpace(text, at)
+		case formString:
+			literalEnd := skipLiteral(text, at+1)
+			nodes = append(nodes, node{int32(at), int32(literalEnd), ref(len(nodes) + 1)})
+			at = finishString(text, literalEnd)
+		default:
+			nodes = append(nodes, node{start: int32(at), next: ref(len(nodes) + 1)})
+			at = skipScalar(text, at)
 		}
+		if at == invalid {
+			return false
+		}
+		at = skipSpace(text, at)
 
 		for open != none && byteAt(text, at) == closer(inObject) {
 			closed := &nodes[open]
@@ -80,21 +95,21 @@ func (d *document) index(text []byte) bool {
 	}
 }
 
-// reserve returns an empty list with room for the nodes of the text.
+// reserve returns an empty list with room for the nodes of the text, if that is valid, and for two more.
 func (d *document) reserve() []node {
-	most := len(d.text) + 2 // which brackets that are never closed reach
-	if cap(d.nodes) >= most {
-		return d.nodes[:0]
+	most := len(d.text)/2 + 1
+	if len(d.text) > maxPooledInput { // each node but the first follows one of these bytes
+		separators := 0
+		for _, c := range []byte(",:[{") {
+			separators += bytes.Count(d.text, []byte{c})
+		}
+		most = min(most, separators+1)
 	}
 
-	if len(d.text) > maxPooledInput { // each node but the first follows one of these bytes
-		most = 1
-		for _, c := range []byte(",:[{") {
-			most += bytes.Count(d.text, []byte{c})
-		}
+	if cap(d.nodes) < most+2 {
+		d.nodes = make([]node, 0, most+2)
 	}
-	d.nodes = make([]node, 0, most)
-	return d.nodes
+	return d.nodes[:0]
 }
 
 func closer(ofObject bool) byte {
@@ -124,12 +139,9 @@ func skipSpace(text []byte, at int) int {
 	return at
 }
 
-// skipName skips the name of a field, up to its value.
-func skipName(text []byte, at int) int {
-	if byteAt(text, at) != formString {
-		return invalid
-	}
-	if at = skipString(text, at); at == invalid {
+// skipColon skips from the end of a name to its value.
+func skipColon(text []byte, at int) int {
+	if at == invalid {
 		return invalid
 	}
 	if at = skipSpace(text, at); byteAt(text, at) != ':' {
@@ -141,7 +153,7 @@ func skipName(text []byte, at int) int {
 func skipScalar(text []byte, at int) int {
 	switch byteAt(text, at) {
 	case formString:
-		return skipString(text, at)
+		return finishString(text, at+1)
 	case formTrue:
 		return skipWord(text, at, "true")
 	case formFalse:
@@ -167,8 +179,16 @@ func skipLiteral(text []byte, at int) int {
 	return at
 }
 
-func skipString(text []byte, at int) int {
-	for at++; ; {
+// finishString skips the rest of a string.
+func finishString(text []byte, at int) int {
+	if byteAt(text, at) == '"' {
+		return at + 1
+	}
+	return finishEscapedString(text, at)
+}
+
+func finishEscapedString(text []byte, at int) int {
+	for {
 		at = skipLiteral(text, at)
 		switch c := byteAt(text, at); {
 		case c == '"':

@@ -179,7 +179,7 @@ func (p *printer) members(ms *members, withOptional, first bool) {
 			p.write("null")
 			p.checkSize()
 		} else {
-			p.d.seek(at.offset)
+			p.d.in.MoveTo(at.offset)
 			p.value(at.member.of)
 		}
 	}
@@ -417,14 +417,14 @@ func (p *printer) instance(v *instance) {
 
 	d := &p.d
 	resume, outer, entries := d.in.Offset(), d.table, d.tables.len
-	d.seek(int(v.start))
+	d.in.MoveTo(int(v.start))
 	if v.sliced {
 		p.unknownSlices(v)
 	}
 	p.knownSlices(v)
 	p.writeByte('}')
 
-	d.seek(resume)
+	d.in.MoveTo(resume)
 	d.table = outer
 	d.tables.truncate(entries)
 }
@@ -440,7 +440,7 @@ func (p *printer) unknownSlices(v *instance) {
 		flags := d.in.Byte()
 		id := d.typeID(flags)
 		if id.class != nil {
-			d.seek(start)
+			d.in.MoveTo(start)
 			break
 		}
 
@@ -472,7 +472,7 @@ func (p *printer) knownSlices(v *instance) {
 	}
 
 	for _, s := range slices.Backward(p.slices[outer:]) {
-		d.seek(int(s.offset))
+		d.in.MoveTo(int(s.offset))
 		d.table = s.table
 		p.members(&s.class.members, s.flags&hasOptional != 0, false)
 	}

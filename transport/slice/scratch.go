@@ -50,6 +50,8 @@ type keyStack struct {
 
 type span struct{ start, end int32 }
 
+func (k *keyStack) reset() { k.data, k.keys = k.data[:0], k.keys[:0] }
+
 // open starts a dictionary, and returns the argument for close.
 func (k *keyStack) open() int { return len(k.keys) }
 

@@ -33,6 +33,13 @@ func (d *Decoder) Left() int { return len(d.buf) - d.off }
 // Offset returns the number of bytes read.
 func (d *Decoder) Offset() int { return d.off }
 
+// MoveTo continues at an offset within the data, such as one that Offset has returned. It does nothing after an error.
+func (d *Decoder) MoveTo(offset int) {
+	if d.err == nil {
+		d.off = offset
+	}
+}
+
 // Since returns the bytes read since Offset returned start. They alias the input.
 func (d *Decoder) Since(start int) []byte { return d.buf[start:d.off:d.off] }
 
