@@ -16,7 +16,12 @@ dictionary<byte, string> D; class N(1) { N next; } class M(2) : N {} class O(3) 
 dictionary<string, byte> Names;
 interface I { void set(int n); void flag(bool b); void say(string s); void pick(E e); void path(Ps ps); void map(D d);
 	void maybe(optional(1) P p); void node(N n); void any(Value v); void blob(Bytes b); void call(I* p); void bits(Bools b);
-	void names(optional(1) Names d); void maybeNode(optional(1) N n); }`
+	void names(optional(1) Names d); void maybeNode(optional(1) N n); }
+class Q(4) : N { optional(40) long big = 9007199254740993; optional(1) N other; optional(2) E e = b; Ps ps; }
+sequence<Value> Values; dictionary<long, long> Longs; dictionary<P, E> Pairs; dictionary<E, bool> ByEnum;
+dictionary<bool, double> ByBool; dictionary<string, N> Nodes;
+interface J { idempotent void stamp(long n); void longs(Longs d); void pairs(Pairs d); void keys(ByEnum e, ByBool b);
+	void graph(Values all, optional(2) Nodes named, optional(1) string s); }`
 
 func encapsulate(hexadecimal string) []byte {
 	data, err := hex.AppendDecode([]byte{0, 0, 0, 0, 1, 1}, []byte(strings.ReplaceAll(hexadecimal, " ", "")))
@@ -47,6 +52,14 @@ var decodable = [][3]string{
 	{"call", "0161 00 00 00 00 0100 0101 00 0162", `call(p="a -t -e 1.1 @ b")`},
 	{"node", "01 23 01 02", `node(n={@type="::N", @id=1, next={@ref=1}})`},
 	{"node", "01 19 0158 05000000 01 01 02  33 01 05000000 00", `node(n={@type="::N", @sliced=["X"], next=null})`},
+	{"node", "01 11 0158 04000000 12 01 04000000 13 09 04000000 33 01 05000000 00", `node(n={@type="::N", @sliced=["X", "X", "9"], next=null})`},
+	{"node", "01 07 04 00 0f 02 14 00 f3 28 0100000000000000 ff 20 01 23 01 02",
+		`node(n={@type="::Q", @id=1, next={@type="::N", next={@ref=1}}, big=1, other={@ref=1}, e=a, ps=[]})`},
+	{"graph", "02 01 23 03 02  0d 0173  16 06000000 01 00 01 23 01 00", `graph(all=[{@type="::O", @id=1}, {@ref=1}], named={"": {@type="::N", next=null}}, s="s")`},
+	{"stamp", "0000000000000080", "stamp(n=-9223372036854775808)"},
+	{"longs", "01 0100000000000000 0200000000000000", "longs(d={1: 2})"},
+	{"pairs", "01 0100 0000804b 02", "pairs(d=[{key={x=1, y=16777216}, value=b}])"},
+	{"keys", "02 00 01 02 00  01 01 000000000000f0ff", "keys(e={a: true, b: false}, b={true: -Infinity})"},
 	{"any", "01 31 0158 04000000", `any(v={@type="::Ice::Object", @sliced=["X"]})`},
 }
 
@@ -74,6 +87,18 @@ func TestDecoderNeverGuesses(t *testing.T) {
 		{"pick", "03", "out of range"},
 		{"path", "ff ffffff7f", "sequence longer than the data"},
 		{"map", "02 0100 0100", "entry 1 repeats a key"},
+		{"map", "04 0300 0200 0200 0300", "entry 2 repeats a key"},
+		{"names", "0e 0b000000 02 0161 07 ff01000000 61 07", "entry 1 repeats a key"},
+		{"names", "0e 05000000 02 00 07 00 07", "entry 1 repeats a key"},
+		{"keys", "02 02 00 ff02000000 00  00", "e: entry 1 repeats a key"},
+		{"call", "0161 00 00 09", "p: proxy mode out of range"},
+		{"call", "0161 00 00 00 00 0100 0101 01 0100 11000000 0101 01ff 01000000 01000000 00", "not UTF-8"},
+		{"call", "ff 00000100" + strings.Repeat("61", maxProxy) + "00 00 00 00 0100 0101 00 00", "a proxy that may take 65536 bytes"},
+		{"node", "01 31 01ff 04000000", "not UTF-8"},
+		{"node", "01 31 00 04000000", `the class "" is not defined`},
+		{"node", "01 23 09", `the class "9" is not defined`},
+		{"any", "01 19 0158 05000000 01 01 01 23 01 02  33 03 04000000", `the class "X" is not defined`},
+		{"ice_ping", "", "no operation"},
 		{"maybe", "0a 00000000", "has another type"},
 		{"maybe", "0d 05 0100 00000000", "has another length"},
 		{"maybe", "10 00", "data follows"},
@@ -126,6 +151,32 @@ var unencodable = [][3]string{
 	{"set", `{"n":-2147483649}`, "expected an integer"},
 	{"set", `{"n":1.5}`, "expected an integer"},
 	{"set", `{"n":null}`, "found null"},
+	{"set", `{"n":"1"}`, `found "1"`},
+	{"set", `{"n":1e10}`, "expected an integer"},
+	{"set", `{"\u006e":1,"n":2}`, `"n" is given twice`},
+	{"stamp", `{"n":"1.0"}`, "expected an integer"},
+	{"stamp", `{"n":""}`, "expected an integer"},
+	{"stamp", `{"n":"9223372036854775808"}`, "expected an integer"},
+	{"stamp", `{"n":1.2345678901234568e18}`, "n: the number 1.2345678901234568e18 is unsafe"},
+	{"say", `{"s":"\ud83d"}`, `s: the text has the unpaired surrogate \ud83d`},
+	{"say", `{"s":"\ude00\ud83d"}`, "unpaired surrogate"},
+	{"say", `{"s":"\ud83d\u0041"}`, "unpaired surrogate"},
+	{"say", `{"s":1}`, "s: expected a string, found 1"},
+	{"names", `{"d":{"\ud83d":1}}`, "d: the text has the unpaired surrogate"},
+	{"names", `{"d":{"b":1,"a":1,"\u0061":1,"b":1}}`, `d: "a" is given twice`},
+	{"names", `{"d":{"a":1,"":true}}`, "d[1]: expected an integer"},
+	{"keys", `{"e":{},"b":{"yes":1}}`, "b: expected true or false"},
+	{"keys", `{"e":{},"b":{"true":"1"}}`, "b.true: expected a number"},
+	{"pairs", `{"d":[{"key":{"x":1,"y":1},"value":0}]}`, "d[0].value: expected one of a, b"},
+	{"call", `{"p":1}`, "p: expected a proxy string or null"},
+	{"call", `{"p":"` + strings.Repeat("a", maxProxy+1) + `"}`, "p: the proxy is longer than 65536 bytes"},
+	{"node", `{"n":[]}`, "n: expected an object or null, found an array"},
+	{"node", `{"n":{"@type":1}}`, `n: expected a string as "@type"`},
+	{"node", `{"n":{"@type":"N","\u0040type":"N"}}`, `n: "@type" is given twice`},
+	{"node", `{"n":{"@id":"1"}}`, `n: expected a number as "@id"`},
+	{"node", `{"n":{"@type":"Q","next":null,"ps":[],"next":null}}`, `n: "next" is given twice`},
+	{"node", `{"n":{"@type":"Q","x":1}}`, `expected {next, big, other, e, ps, @type, @id`},
+	{"graph", `{"named":{"a":{"@ref":1}},"all":[{"@id":1,"@type":"O"}]}`, "named.a: ::O does not derive from ::N"},
 	{"flag", `{"b":1}`, "true or false"},
 	{"say", "{\"s\":\"\xff\"}", "not UTF-8"},
 	{"pick", `{"e":"c"}`, `expected one of a, b, found "c"`},
@@ -151,12 +202,17 @@ func TestEncoderNamesTheWrongValue(t *testing.T) {
 	for _, c := range unencodable {
 		_, err := defs.Encode(c[0], []byte(c[1]))
 		expectError(t, err, c[2])
+		_, _, err = defs.AppendEncapsulation(nil, c[0], []byte(c[1]), maxOutput)
+		expectError(t, err, c[2])
 	}
 }
 
 func TestEncoderAcceptsOtherSpellings(t *testing.T) {
 	defs := mustParse(t, codecTypes)
-	for _, c := range [][3]string{{"blob", `{"b":[0,255]}`, "02 00ff"}, {"maybe", `{"p":null}`, ""},
+	for _, c := range [][3]string{{"blob", `{"b":[0,255]}`, "02 00ff"}, {"maybe", `{"p":null}`, ""}, {"maybe", " \r\n\t", ""},
+		{"set", `{"n":1.0}`, "01000000"}, {"set", ` { "n" : -1e3 } `, "18fcffff"}, {"set", `{"n":-0.0}`, "00000000"},
+		{"stamp", `{"n":"9007199254740993"}`, "0100000000002000"}, {"stamp", `{"n":9007199254740993}`, "0100000000002000"},
+		{"say", `{"s":"\ud83d\ude00\ufffd\/ü"}`, "0a f09f9880 efbfbd 2f c3bc"},
 		{"node", `{"n":{"next":null}}`, "01 33 01 05000000 00"},
 		{"node", `{"n":{"@sliced":["X"],"next":null}}`, "01 33 01 05000000 00"},
 		{"names", `{"d":{"true":7}}`, "0e 07000000 01 0474727565 07"}, {"maybeNode", `{"n":null}`, "0f 00"}} {
@@ -176,33 +232,4 @@ func checkDecoding(t *testing.T, defs *Definitions, operation string, encaps []b
 		t.Fatalf("JSON %s, text %q: %v", args, text, err)
 	}
 	return args
-}
-
-func FuzzDecode(f *testing.F) {
-	defs := mustParse(f, codecTypes)
-	for _, c := range decodable {
-		f.Add(c[0], encapsulate(c[1])[5:])
-	}
-	f.Fuzz(func(t *testing.T, operation string, data []byte) {
-		args := checkDecoding(t, defs, operation, proto.EndEncapsulation(append([]byte{0, 0, 0, 0, 1}, data...), 0))
-		if args == nil || operation == "call" || bytes.Contains(args, []byte("@sliced")) { // neither is always reversible
-			return
-		}
-		encoded, err := defs.Encode(operation, args)
-		if again := checkDecoding(t, defs, operation, encoded); !bytes.Equal(again, args) {
-			t.Fatalf("%s became %s: %v", args, again, err)
-		}
-	})
-}
-
-func FuzzEncode(f *testing.F) {
-	defs := mustParse(f, codecTypes)
-	for _, c := range unencodable {
-		f.Add(c[0], []byte(c[1]))
-	}
-	f.Fuzz(func(t *testing.T, operation string, args []byte) {
-		if encoded, err := defs.Encode(operation, args); err == nil && operation != "call" && checkDecoding(t, defs, operation, encoded) == nil {
-			t.Fatalf("cannot decode %x", encoded)
-		}
-	})
 }

@@ -1,7 +1,6 @@
 package slice
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -10,9 +9,6 @@ import (
 
 	"floe/transport/ice/proto"
 )
-
-// maxProxy limits a proxy in bytes, both encoded and as a string. A parsed proxy takes up to 40 times that size.
-const maxProxy = 64 << 10
 
 // decoder checks an event against its operation, and notes where each class instance is. It keeps no values. A [printer]
 // then reads the event again, in the order in which values are shown, and uses the decoder to skip what comes later.
@@ -249,48 +245,4 @@ func (d *decoder) addKey(t *definition, encoded []byte) {
 	default:
 		d.keys.add(encoded)
 	}
-}
-
-// proxy reads a proxy of at most maxProxy bytes.
-func (d *decoder) proxy() proto.Proxy {
-	start := d.in.Offset()
-	end := min(start+maxProxy, len(d.encaps))
-	in := proto.NewDecoder(d.encaps[:end], d.in.Encoding())
-	in.MoveTo(start)
-
-	p := in.Proxy()
-	if err := in.Err(); err != nil && end < len(d.encaps) {
-		d.path.fail("%v, in a proxy that may take %d bytes", err, maxProxy)
-	} else if err != nil {
-		d.path.fail("%v", err)
-	}
-	d.in.MoveTo(in.Offset())
-	return p
-}
-
-func (d *decoder) checkProxy() {
-	d.check()
-	p := d.proxy()
-	if p.IsNull() || d.checked {
-		return
-	}
-
-	text := p.String()
-	d.checkText([]byte(text))
-	if d.dialect == forPrograms && !standsFor(text, &p) {
-		d.path.fail("no string stands for the proxy %.100q", text)
-	}
-}
-
-// standsFor reports whether a string parses as the proxy. The encoding admits proxies that the syntax does not.
-func standsFor(text string, p *proto.Proxy) bool {
-	parsed, err := parseProxy(text)
-	return err == nil && bytes.Equal(proto.AppendProxy(nil, &parsed, proto.Encoding11), proto.AppendProxy(nil, p, proto.Encoding11))
-}
-
-func parseProxy(text string) (proto.Proxy, error) {
-	if len(text) > maxProxy {
-		return proto.Proxy{}, fmt.Errorf("the proxy is longer than %d bytes", maxProxy)
-	}
-	return proto.ParseProxy(text)
 }

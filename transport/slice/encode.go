@@ -315,15 +315,3 @@ func (e *encoder) dictionary(v ref, t *definition) {
 		}
 	}
 }
-
-func (e *encoder) proxy(v ref) {
-	var p proto.Proxy
-	if e.doc.form(v) != formNull {
-		e.expect(v, formString, "a proxy string or null")
-		var err error
-		if p, err = parseProxy(string(e.string(v))); err != nil {
-			e.fail(v, "%s", abridge(err.Error()))
-		}
-	}
-	e.out = proto.AppendProxy(e.out, &p, proto.Encoding11)
-}

@@ -34,8 +34,61 @@ func diffJSON(t *testing.T, want, got []byte) string {
 	}))
 }
 
+// iceCall is a call that Ice for Python has encoded, with the JSON that is expected for it.
+type iceCall struct {
+	Operation      string
+	Mode           byte
+	Data           []byte
+	Args, NodeArgs json.RawMessage
+}
+
+func (c *iceCall) checkCommandLine(t *testing.T, defs *Definitions) {
+	args, err := defs.JSON(c.Operation, c.Data)
+	if err != nil {
+		t.Fatalf("%x: %v", c.Data, err)
+	}
+	if d := diffJSON(t, c.Args, args); d != "" {
+		t.Fatalf("%s: %s", c.Operation, d)
+	}
+	if mode, err := defs.Mode(c.Operation); mode != c.Mode || err != nil {
+		t.Fatalf("%s has mode %d, want %d: %v", c.Operation, mode, c.Mode, err)
+	}
+
+	want := c.checkNode(t, defs)
+	inputs := []json.RawMessage{c.NodeArgs, c.Args}
+	if c.Operation == "defaults" { // the command line leaves out what is unset, and so gets the default back
+		inputs = inputs[:1]
+	}
+	for _, args := range inputs {
+		if got, err := defs.Encode(c.Operation, args); !bytes.Equal(got, want) {
+			t.Fatalf("%s %s:\n got %x\nwant %x: %v", c.Operation, args, got, want, err)
+		}
+	}
+}
+
+// checkNode returns a node's encoding of the call.
+func (c *iceCall) checkNode(t *testing.T, defs *Definitions) []byte {
+	args, err := defs.AppendJSON(nil, c.Operation, c.Data, maxOutput)
+	if err != nil {
+		t.Fatalf("%x: %v", c.Data, err)
+	}
+	if d := diffJSON(t, c.NodeArgs, args); d != "" {
+		t.Fatalf("%s: %s", c.Operation, d)
+	}
+
+	encoded, mode, err := defs.AppendEncapsulation(nil, c.Operation, c.NodeArgs, maxOutput)
+	sameFormat := c.Data[5] == 1 && c.Operation != "compact"
+	if err != nil || sameFormat && !bytes.Equal(encoded, c.Data) {
+		t.Fatalf("%s %s:\n got %x\nwant %x: %v", c.Operation, args, encoded, c.Data, err)
+	}
+	if mode != c.Mode {
+		t.Fatalf("%s has mode %d, want %d", c.Operation, mode, c.Mode)
+	}
+	return encoded
+}
+
 func TestRandomValuesAgreeWithIceForPython(t *testing.T) {
-	const callsPerRound = 7
+	const callsPerRound, builtinCalls = 8, 4
 	rounds := 20
 	if needs.Soaking("long") {
 		rounds = 500
@@ -52,33 +105,16 @@ func TestRandomValuesAgreeWithIceForPython(t *testing.T) {
 	}
 	calls := 0
 	for lines := json.NewDecoder(out); lines.More(); calls++ {
-		var call struct {
-			Operation string
-			Mode      byte
-			Data      []byte
-			Args      json.RawMessage
-		}
+		var call iceCall
 		if err := lines.Decode(&call); err != nil {
 			t.Fatal(err)
 		}
-		args, err := defs.JSON(call.Operation, call.Data)
-		if err != nil {
-			t.Fatalf("%x: %v", call.Data, err)
+		if builtinOperations[call.Operation] == nil {
+			call.checkCommandLine(t, defs)
 		}
-		if d := diffJSON(t, call.Args, args); d != "" {
-			t.Fatalf("%s: %s", call.Operation, d)
-		}
-		if mode, err := defs.Mode(call.Operation); mode != call.Mode || err != nil {
-			t.Fatalf("%s has mode %d, want %d: %v", call.Operation, mode, call.Mode, err)
-		}
-		encoded, err := defs.Encode(call.Operation, call.Args)
-		sameFormat := call.Data[5] == 1 && call.Operation != "compact"
-		if err != nil || sameFormat && !bytes.Equal(encoded, call.Data) {
-			t.Fatalf("%s %s:\n got %x\nwant %x: %v", call.Operation, args, encoded, call.Data, err)
-		}
-		fmt.Fprintln(in, base64.StdEncoding.EncodeToString(encoded))
+		fmt.Fprintln(in, base64.StdEncoding.EncodeToString(call.checkNode(t, defs)))
 	}
-	if err := python.Wait(); err != nil || calls != rounds*callsPerRound {
+	if err := python.Wait(); err != nil || calls != rounds*callsPerRound+builtinCalls {
 		t.Fatalf("after %d calls: %v\n%s", calls, err, &stderr)
 	}
 }

@@ -1,10 +1,12 @@
 """Exchanges random values with floe's Slice codec: values.py Values.ice SEED ROUNDS
 
-For each call it prints a line of JSON with the values and Ice's encoding of them. It then reads floe's encoding, in
-base64, and exits unless Ice decodes that to the same values. An empty line skips this check.
+For each call it prints a line of JSON with the values, as the command line and as a node shows them, and Ice's encoding
+of them. It then reads floe's encoding, in base64, and exits unless Ice decodes that to the same values. An empty line
+skips this check.
 """
 
 import base64
+import contextlib
 import importlib
 import json
 import math
@@ -34,6 +36,25 @@ def boolean() -> Pair:
 
 def integer(low: int, high: int) -> Generator:
     return lambda: same(rng.choice([low, high, 0, 3, rng.randint(low, high), rng.randint(low, high)]))
+
+
+class Long(int):
+    """A number that a node shows as a string."""
+
+
+def int64() -> Pair:
+    value = integer(-1 << 63, (1 << 63) - 1)()[0]
+    return value, Long(value)
+
+
+def for_node(shown: Any) -> Any:
+    """Returns what a node shows in place of the command line's JSON."""
+    if isinstance(shown, list):
+        return [for_node(v) for v in shown]
+    if isinstance(shown, dict):
+        unset = {"size": None, "unit": None} if shown.get("@type") == "::Values::Preset" else {}
+        return unset | {name: for_node(v) for name, v in shown.items()}
+    return str(shown) if isinstance(shown, Long) else shown
 
 
 def single() -> Pair:
@@ -135,8 +156,13 @@ def graph() -> Pair:
     return (a, b), args
 
 
+def preset() -> Pair:
+    value, shown = record(V.Preset, size=optional(int64), unit=optional(string), at=optional(point))()
+    return value, {"@type": value.ice_id(), **shown}
+
+
 byte = integer(0, 255)
-int16, int32, int64 = (integer(-1 << bits, (1 << bits) - 1) for bits in (15, 31, 63))
+int16, int32 = (integer(-1 << bits, (1 << bits) - 1) for bits in (15, 31))
 colour, small = enum(V.Colour.red, V.Colour.green, V.Colour.blue), enum(V.Small.no, V.Small.yes)
 point, flag = record(V.Point, x=int16, y=int32), record(V.Flag, on=boolean)
 label = record(V.Label, text=string, colour=colour, at=point)
@@ -151,7 +177,9 @@ OPERATIONS = {
         flag])),
     "compact": graph,
     "sliced": graph,
+    "defaults": parameters(preset),
 }
+BUILT_IN = {"ice_ping": {}, "ice_id": {}, "ice_ids": {}, "ice_isA": {"id": "::Values::Sink"}}
 received: list[Any] = []
 
 
@@ -173,11 +201,19 @@ def describe(value: Any, seen: dict[int, int]) -> Any:
             return seen[id(value)]
         seen[id(value)] = len(seen)
         return [value.ice_id(), describe(sorted(vars(value).items()), seen)]
-    return describe(vars(value), seen) if isinstance(value, (V.Point, V.Flag, V.Label)) else repr(value)
+    return describe(vars(value), seen) if isinstance(value, (V.Point, V.Flag, V.Label, V.Preset)) else repr(value)
 
 
 def receive_values(_: Any, *args: Any) -> None:
     received.append(describe(args[:-1], {}))
+
+
+def exchange(name: str, args: Any) -> tuple[Any, bytes]:
+    """Prints the call that was received last, and returns its mode and floe's encoding."""
+    data, mode = received.pop()
+    call = {"operation": name, "mode": mode.value, "data": base64.b64encode(data).decode()}
+    print(json.dumps(call | {"args": args, "nodeArgs": for_node(args)}), flush=True)
+    return mode, base64.b64decode(input())
 
 
 def main() -> None:
@@ -188,15 +224,20 @@ def main() -> None:
     for name, encoding in calls * int(sys.argv[3]):
         values, args = OPERATIONS[name]()
         getattr(raw.ice_encodingVersion(encoding), name)(*values)
-        data, mode = received.pop()
-        print(json.dumps({"operation": name, "mode": mode.value, "data": base64.b64encode(data).decode(), "args": args}),
-              flush=True)
-        if encoded := base64.b64decode(input()):
+        mode, encoded = exchange(name, args)
+        if encoded:
             typed.ice_invoke(name, mode, encoded)
             getattr(V.SinkPrx.uncheckedCast(typed), name)(*values)
             want, got = received.pop(), received.pop()
             if got != want:
                 sys.exit(f"{name}: Ice decoded {got}, want {want}")
+
+    for name, args in BUILT_IN.items():
+        with contextlib.suppress(Ice.MarshalException):  # the raw servant returns no result
+            getattr(raw, name)(*args.values())
+        mode, encoded = exchange(name, args)
+        if encoded and not typed.ice_invoke(name, mode, encoded)[0]:
+            sys.exit(f"{name} failed")
 
 
 with communicator:

@@ -10,6 +10,21 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+func TestMoveToReadsAgainUnlessTheDecoderHasFailed(t *testing.T) {
+	d := NewDecoder([]byte{1, 2, 3}, Encoding11)
+	d.Next(3)
+	d.MoveTo(1)
+	if got := d.Byte(); got != 2 {
+		t.Errorf("got %d, want 2", got)
+	}
+
+	d.Next(2)
+	d.MoveTo(1)
+	if got := d.Byte(); got != 0 || d.Err() == nil {
+		t.Errorf("after an error, got %d and %v", got, d.Err())
+	}
+}
+
 func TestPrimitivesRoundTrip(t *testing.T) {
 	b := AppendBool(AppendBool(nil, true), false)
 	b = AppendInt16(b, -2)

@@ -25,6 +25,7 @@ module Values
     class Branch(7) extends Node { Node other; }
     class Leaf extends Branch { optional(1) long weight; }
     sequence<Node> Nodes;
+    class Preset { optional(3) long size = 9007199254740993; optional(1) string unit = "m"; optional(2) Point at; }
 
     interface Base
     {
@@ -41,5 +42,6 @@ module Values
             optional(17) Object* t, optional(18) Flag u);
         ["nonmutating", "cpp:const"] idempotent void compact(Nodes a, Value b);
         ["format:sliced"] void sliced(Nodes a, Value b);
+        ["format:sliced"] void defaults(Preset a);
     }
 }
