@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"reflect"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -112,8 +111,7 @@ func (r *recording) useArgs(ev *api.Publish, hasPayload bool) error {
 	if err != nil || bytes.Equal(recorded, ev.Args) {
 		return err
 	}
-	var want, got any // with rounded numbers, as a tool such as jq may have left them
-	if json.Unmarshal(recorded, &want) != nil || json.Unmarshal(ev.Args, &got) != nil || !reflect.DeepEqual(want, got) {
+	if !sameArgs(recorded, ev.Args) {
 		return errors.New(`"args" and "data" differ; delete the one that should not be published`)
 	}
 	return nil

@@ -120,7 +120,8 @@ func expectRun(t *testing.T, address, stdin, args string, code int, parts ...str
 
 func sliceFile(t *testing.T) string {
 	path := filepath.Join(t.TempDir(), "A.ice")
-	const text = "module M { interface I { idempotent void set(int n); void ping(); } interface J { void ping(int n); } }"
+	const text = "module M { interface I { idempotent void set(int n); void ping(); } interface J { void ping(int n); }" +
+		" interface K { void note(long at, string text); } }"
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -162,6 +163,17 @@ func TestPubReplaysAndEncodesThroughANode(t *testing.T) {
 		"--replay - --subject", "A --interface I", "A" + slice, "A --op set --ice-string" + slice} {
 		expectRun(t, p.address, "", "pub "+args, 2)
 	}
+}
+
+func TestPubTakesALongAsAStringAndRefusesHalfACharacter(t *testing.T) {
+	p, slice := newPipeline(t), " --slice "+sliceFile(t)
+	expectRun(t, p.address, `{"at":1,"text":"\ud83d"}`, "pub A - --op note"+slice, 1, `text: the text has the unpaired surrogate \ud83d`)
+
+	const note = "\x0f\x00\x00\x00\x01\x01" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x00"
+	const line = `{"topic":"A","operation":"note","encapsulation":true,"data":"DwAAAAEBAQAAAAAAAAAA","args":{"at":"1","text":""}}`
+	expectRun(t, p.address, `{"at":"1","text":""}`, "pub A - --op note"+slice, 0)
+	expectRun(t, p.address, line, "pub --replay -"+slice, 0)
+	p.expect(note, note)
 }
 
 func TestReplayEndsWhileItsFileGrows(t *testing.T) {
