@@ -15,6 +15,8 @@ type draft struct {
 	dryRun bool   // set by View.Try, which needs only the result
 	// nextTopic is the id of the next topic that the command creates; see firstTopicID.
 	nextTopic topics.ID
+	// reverting is set within the batch of a revert.
+	reverting bool
 	touched
 }
 

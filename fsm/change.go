@@ -179,6 +179,10 @@ func (c *Change) Describe() (op, text string) {
 		return KindRevert.spec().name, fmt.Sprintf("back to index %d", c.Was)
 	case c.Kind == KindBatch:
 		return spec.name, c.Name
+	case c.Kind == KindSetSlice:
+		return spec.name, "load Slice definitions"
+	case c.Kind == KindDropSlice:
+		return spec.name, "remove the Slice definitions"
 	case spec.subject != nil:
 		return spec.name, fmt.Sprintf(spec.text, c.Name)
 	case (c.Kind == KindChangeRoutes || c.Kind == KindCommitRoutes) && c.Index != 0 && c.NRoutes+c.NMEIDs == 0:

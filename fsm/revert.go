@@ -32,6 +32,7 @@ func (o Revert) apply(d *draft) (Result, error) {
 	if last := d.History.Last(); last != o.Seen {
 		return Result{}, refusef(ErrChanged, "graph or routes changed at index %d, after this was worked out", last)
 	}
+	d.reverting = true
 	return Result{}, nil
 }
 
@@ -156,6 +157,9 @@ func (p *revertPlan) ops() ([]Op, error) {
 		return nil, err
 	}
 	dropGroups, addGroups := p.groupOps()
+	if p.slice == nil && p.view.Slice != nil { // before a topic with a reserved name returns
+		ops = append(ops, DropSlice{})
+	}
 	ops = append(ops, unlinks...)
 	ops = append(ops, dropGroups...)
 	back := []string{}
@@ -170,7 +174,7 @@ func (p *revertPlan) ops() ([]Op, error) {
 	}
 	ops = append(ops, links...)
 	ops = append(ops, addGroups...)
-	if !p.slice.Equal(p.view.Slice) {
+	if p.slice != nil && !p.slice.Equal(p.view.Slice) {
 		ops = append(ops, p.slice.Op())
 	}
 	for _, name := range back {

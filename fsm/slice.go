@@ -238,8 +238,8 @@ func (DropSlice) apply(d *draft) (Result, error) {
 	return Result{Count: count(removed)}, nil
 }
 
-// checkNotReserved refuses a new topic whose subject would be taken for the JSON of another. Older logs replay as they did.
-func (v *View) checkNotReserved(name string) error {
+// CheckNotReserved refuses a new topic whose subject would be taken for the JSON of another. Older logs replay as they did.
+func (v *View) CheckNotReserved(name string) error {
 	if v.Version < Version12 || !subject.Reserved(name) || v.Graph.ID(name) != 0 {
 		return nil
 	}

@@ -25,7 +25,8 @@ func firstTopicID(request RequestID, version uint32) topics.ID {
 }
 
 func (o CreateTopic) apply(d *draft) (Result, error) {
-	if err := d.checkNotReserved(o.Name); err != nil {
+	mayReturn := d.reverting && d.Slice == nil // otherwise no revert could pass the removal of such a topic
+	if err := d.CheckNotReserved(o.Name); err != nil && !mayReturn {
 		return Result{}, err
 	}
 	if d.nextTopic == 0 {

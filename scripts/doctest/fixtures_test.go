@@ -40,10 +40,11 @@ export FLOE_ADDR=127.0.0.2:7480,127.0.0.3:7480,127.0.0.4:7480
 // linkedTopics starts one node with two linked topics.
 const linkedTopics = "floe start\nfloe create A B\nfloe link A B 5\n"
 
-// inputFiles creates routes.txt, changed.txt and graph.txt.
+// inputFiles creates routes.txt, changed.txt, graph.txt and Weather.ice.
 const inputFiles = `printf 'newrt|start\nmse|1000|-1|10.0.1.1:4560,10.0.1.2:4560;10.0.1.3:4560\nmse|1001,10.0.3.1:4560|7|10.0.1.4:4560\nmse|1002|-1|%%meid\nmse|12040|-1|%%meid\nmse|12050|7|10.0.1.1:4560\nnewrt|end|5\nmeid_map|start\nmme_ar|10.0.2.1:38000|gnb_001_001_0000019b gnb_001_001_0000019c\nmeid_map|end|1\n' > routes.txt
 sed 's/mse|1000|-1|[^,]*,/mse|1000|-1|/' routes.txt > changed.txt
 printf 'create C D\nlink C D 5\n' > graph.txt
+printf 'module Demo { interface Monitor { void report(string sensorId); } }\n' > Weather.ice
 `
 
 const (

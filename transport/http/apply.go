@@ -11,9 +11,12 @@ import (
 	"floe/transport/http/internal/apply"
 )
 
-var filesLimit = jsonLimit{bytes: apply.MaxRequest, items: 10_000}
+var (
+	filesLimit = jsonLimit{bytes: apply.MaxRequest, items: 10_000}
+	sliceLimit = jsonLimit{bytes: 8 * fsm.MaxSliceBytes, items: 10_000} // JSON takes up to six bytes for one
+)
 
-// applyService exports the configuration, and applies scripts, route files and undo files.
+// applyService exports the configuration, and applies scripts, route files, Slice definitions and undo files.
 type applyService struct {
 	replica *replica
 	routes  *routeService
@@ -37,9 +40,25 @@ func (s *applyService) applyFiles(ctx context.Context, r *http.Request, req api.
 			return api.Applied{}, err
 		}
 	}
+	return s.engine(r).Apply(ctx, req, r.Header.Get(undoHeader))
+}
+
+func (s *applyService) engine(r *http.Request) apply.Engine {
 	node := applyNode{s, requestState{s.replica, r}}
-	engine := apply.Engine{State: node, Observer: node, Clusters: s.planner.clusters, RouteOptions: s.routeOptions, WireError: wireError}
-	return engine.Apply(ctx, req, r.Header.Get(undoHeader))
+	return apply.Engine{State: node, Observer: node, Clusters: s.planner.clusters, RouteOptions: s.routeOptions, WireError: wireError}
+}
+
+func (s *applyService) showSlice(v *fsm.View, _ query) (api.Slice, error) {
+	return apply.ShowSlice(v), nil
+}
+
+func (s *applyService) loadSlice(ctx context.Context, r *http.Request, req api.LoadSlice) (api.SliceChanged, error) {
+	return s.engine(r).LoadSlice(ctx, req, r.Header.Get(undoHeader))
+}
+
+func (s *applyService) removeSlice(ctx context.Context, r *http.Request) (api.SliceChanged, error) {
+	req := api.RemoveSlice{Check: queryOf(r).flag("check"), IfPlan: queryOf(r).Get("if_plan")}
+	return s.engine(r).RemoveSlice(ctx, req, r.Header.Get(undoHeader))
 }
 
 func (s *applyService) routeOptions(v *fsm.View) routing.Options {
@@ -55,6 +74,9 @@ func (s *applyService) export(ctx context.Context, r *http.Request) (api.Export,
 }
 
 func isAdministrator(r *http.Request) bool { return accessOf(r).Role.Includes(fsm.RoleCluster) }
+
+// SliceFiles returns the files of Slice definitions for a request, with a prefix before their names.
+func SliceFiles(stored *fsm.Slice, prefix string) []api.File { return apply.SliceFiles(stored, prefix) }
 
 // ScriptSummary describes a valid graph script.
 type ScriptSummary struct {

@@ -109,6 +109,9 @@ func (s *backupService) header(v *fsm.View) backup.Header {
 		h.Groups += len(t.Groups())
 		h.Subscribers += len(t.Subscriptions) - len(t.Groups())
 	}
+	if v.Slice != nil {
+		h.SliceFiles = len(v.Slice.Files)
+	}
 	return h
 }
 

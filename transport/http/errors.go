@@ -53,6 +53,8 @@ var kinds = map[topics.Kind]api.Kind{
 	fsm.ErrNoGroup:       api.NoSuchGroup,
 	fsm.ErrPolicy:        api.BadRequest,
 	fsm.ErrNoPolicy:      api.NoSuchPolicy,
+	fsm.ErrSlice:         api.BadRequest,
+	fsm.ErrReserved:      api.InvalidName,
 	fsm.ErrLockout:       api.InUse,
 	fsm.ErrDenied:        api.Forbidden,
 	fsm.ErrRoutes:        api.BadRequest,

@@ -14,6 +14,7 @@ import (
 	"floe/transport/http/internal/linktarget"
 	"floe/transport/http/internal/plan"
 	"floe/transport/internal/icelink"
+	"floe/transport/slice"
 )
 
 const defaultHistoryLimit = 100
@@ -46,9 +47,9 @@ func (s *historyService) list(v *fsm.View, q query) (api.History, error) {
 	return out, nil
 }
 
-// mayTouch reports whether a change affects a topic. A truncated change that is not about routes might, so it counts.
+// mayTouch reports whether a change affects a topic. A truncated change that is not about routes or Slice might, so it counts.
 func mayTouch(c *fsm.Change, topic string) bool {
-	return c.Touches(topic) || c.Cut && c.NRoutes+c.NMEIDs == 0
+	return c.Touches(topic) || c.Cut && c.NRoutes+c.NMEIDs == 0 && (c.Slice == nil || c.Kind == fsm.KindBatch)
 }
 
 // toRecord converts a change to its API form.
@@ -137,7 +138,7 @@ func linkChange(v *fsm.View, l *fsm.LinkChange) api.Change {
 	return out
 }
 
-// revert restores the graph and the routes to their state at an earlier index. With Check it only reports the changes.
+// revert restores the graph, the routes and the Slice definitions to their state at an earlier index. With Check it only reports the changes.
 // A caller with a grant reverts only the changes that it can see.
 func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Revert) (api.Reverted, error) {
 	all, err := s.replica.readAll(ctx)
@@ -176,7 +177,10 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Re
 	}
 	harm := s.planner.harm(ctx, all, tried.After(), nil)
 	out.Losses = harm.Losses
-	out.Warnings = slices.Concat(harm.Warnings, out.Warnings)
+	removed, added, warnings := apply.SliceLines(slice.Compare(all.Slice, tried.After().Slice))
+	out.Removed = append(out.Removed, removed...)
+	out.Added = append(out.Added, added...)
+	out.Warnings = slices.Concat(harm.Warnings, warnings, out.Warnings)
 	if req.Check {
 		return out, nil
 	}

@@ -68,12 +68,48 @@ func changeText(owners *pastOwners, c *fsm.Change, graph []api.Change) string {
 	if text := routesText(owners, c); text != "" {
 		parts = append(parts, text)
 	}
+	parts = append(parts, sliceParts(c.Slice)...)
 	op, lead := c.Describe()
 	text := strings.Join(parts, ", ")
 	if lead != "" && text != "" {
 		return lead + ": " + text
 	}
 	return cmp.Or(lead, text, "change "+op)
+}
+
+// sliceParts describes a change of the Slice definitions, which may be nil.
+func sliceParts(c *fsm.SliceChange) (parts []string) {
+	if c == nil {
+		return nil
+	}
+
+	add := func(verb string, names []string) {
+		if len(names) == 0 {
+			return
+		}
+		text := verb + " " + strings.Join(names[:min(len(names), api.ShownSteps)], " ")
+		if more := len(names) - api.ShownSteps; more > 0 {
+			text += " and " + api.Plural(more, "more Slice file")
+		}
+		parts = append(parts, text)
+	}
+	namesOf := func(files []fsm.SliceFile) (names []string) {
+		for _, f := range files {
+			names = append(names, f.Name)
+		}
+		return names
+	}
+	add("add", c.Added)
+	add("change", namesOf(c.Changed))
+	add("remove", namesOf(c.Removed))
+
+	switch {
+	case len(c.Interfaces) > 0:
+		parts = append(parts, fmt.Sprintf("choose the Slice interfaces %.200s", strings.Join(c.Interfaces, " ")))
+	case len(c.WasInterfaces) > 0:
+		parts = append(parts, "remove the choice of Slice interfaces")
+	}
+	return parts
 }
 
 // stepText returns a human-readable description of one graph change.

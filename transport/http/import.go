@@ -145,6 +145,9 @@ func (p *importPlan) compare(req *api.ImportIceStorm) error {
 		if err := topics.CheckName(name); err != nil {
 			return err
 		}
+		if err := p.view.CheckNotReserved(name); err != nil {
+			return err
+		}
 		if p.view.Graph.ID(name) == 0 && !p.created[name] {
 			p.created[name] = true
 			if p.view.Graph.Len()+len(p.created) > topics.MaxTopics {

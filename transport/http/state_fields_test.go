@@ -78,10 +78,10 @@ var stateFields = map[string]string{
 	"Policy.Retry":    "snapshot digest restore export visible",
 
 	// Slice definitions describe the events of all topics, so a grant hides them.
-	"Slice.Interfaces":   "snapshot digest restore revert",
-	"SliceFile.Included": "snapshot digest restore revert",
-	"SliceFile.Name":     "snapshot digest restore revert",
-	"SliceFile.Text":     "snapshot digest restore revert",
+	"Slice.Interfaces":   "snapshot digest restore revert export",
+	"SliceFile.Included": "snapshot digest restore revert export",
+	"SliceFile.Name":     "snapshot digest restore revert export",
+	"SliceFile.Text":     "snapshot digest restore revert export",
 
 	// Access. A restore adds the backup's only on request. The visible view needs the grants for its checks.
 	"Token.Ends":              "snapshot",
@@ -172,8 +172,6 @@ var stateFields = map[string]string{
 // notConfiguration lists what a client's command can change although floe export omits it, by record or by field, with the
 // reason. Any other such field must have the word export.
 var notConfiguration = map[string]string{
-	"Slice":      "no command loads it yet",
-	"SliceFile":  "no command loads it yet",
 	"Token":      "tokens are secrets",
 	"Revocation": "scripts cannot express revocations, and the export warns of them",
 

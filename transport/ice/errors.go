@@ -40,6 +40,7 @@ var wireErrors = map[topics.Kind]func(*server.Request, *fsm.Refusal) error{
 	fsm.ErrNoLoad:        refusalText,
 	fsm.ErrApp:           refusalText,
 	fsm.ErrOutdated:      refusalText,
+	fsm.ErrReserved:      refusalText,
 	fsm.ErrForgotten:     refusalText,
 }
 

@@ -83,6 +83,7 @@ func (p *parser) define(name token, d *definition) *definition {
 	if d.name = p.scope + "::" + name.text; p.names[d.name] != nil {
 		name.fail("%s is already defined", d.name)
 	}
+	p.into.budget.spend(definitionCost + len(d.name))
 	p.names[d.name] = d
 	return d
 }
@@ -93,6 +94,7 @@ func (p *parser) lookUp(name string) *definition {
 		return p.names[name]
 	}
 	for scope := p.scope; ; scope = scope[:max(0, strings.LastIndex(scope, "::"))] {
+		p.into.budget.spend(len(scope) + len(name))
 		if d := p.names[scope+"::"+name]; d != nil || scope == "" {
 			return d
 		}
@@ -109,6 +111,7 @@ func (p *parser) reference() *definition {
 	if d == nil {
 		name.fail("%s is not defined", name.text)
 	}
+	p.into.budget.spend(len(d.name))
 	return d
 }
 
@@ -246,6 +249,7 @@ func (p *parser) body(d *definition) {
 		if p.accept("=") {
 			_, m.fallback = p.constant(m.of)
 		}
+		p.into.budget.spend(memberCost)
 		if _, inherited := d.parent.findInherited([]byte(name.text)); inherited { // a JSON object could not hold both
 			name.fail("a base class already has a member %s", name.text)
 		}
@@ -348,6 +352,7 @@ func (p *parser) literal() any {
 	case t.isString():
 		var s strings.Builder
 		for p.peek().isString() {
+			p.into.budget.spend(16 * len(p.peek().text))
 			if s.WriteString(p.next().unquote()); s.Len() > maxFile {
 				t.fail("the string is longer than %d bytes", maxFile)
 			}
@@ -357,6 +362,9 @@ func (p *parser) literal() any {
 		d := p.reference()
 		if d.kind != kindConstant {
 			t.fail("%s is not a constant", d.name)
+		}
+		if text, isString := d.value.(string); isString { // each use is checked and hashed
+			p.into.budget.spend(16 * len(text))
 		}
 		return d.value
 	}

@@ -13,6 +13,7 @@ type includer func(name, from string) (id string, tokens []token, err error)
 // a guard.
 type preprocessor struct {
 	include  includer
+	budget   *budget
 	included map[string]bool
 	macros   map[string]macro
 	out      []token
@@ -31,8 +32,8 @@ type conditional struct {
 	settled bool // no later branch is read
 }
 
-func preprocess(id string, tokens []token, include includer) cursor {
-	p := preprocessor{include: include, included: map[string]bool{id: true},
+func preprocess(id string, tokens []token, include includer, b *budget) cursor {
+	p := preprocessor{include: include, budget: b, included: map[string]bool{id: true},
 		macros: map[string]macro{"__ICE_VERSION__": {body: []token{{text: "30800"}}}}}
 	p.file(tokens, 0)
 	return cursor{rest: dropMetadata(p.out)}
@@ -41,12 +42,12 @@ func preprocess(id string, tokens []token, include includer) cursor {
 func (p *preprocessor) file(tokens []token, depth int) {
 	open := []conditional{{active: true}}
 	for len(tokens) > 0 {
-		n := 1
-		for n < len(tokens) && !tokens[n].first {
-			n++
+		line, top := new(cursor), &open[len(open)-1]
+		line.rest, tokens = cutLine(tokens)
+		for _, t := range line.rest { // also in a branch that is not read
+			p.budget.spend(len(t.text))
 		}
-		line, top := &cursor{rest: tokens[:n]}, &open[len(open)-1]
-		tokens = tokens[n:]
+
 		if !line.accept("#") {
 			for top.active && !line.done() {
 				p.out = p.expand(p.out, line.next(), nil)
@@ -78,17 +79,36 @@ func (p *preprocessor) file(tokens []token, depth int) {
 	}
 }
 
+// cutLine splits tokens, which must not be empty, after their first line.
+func cutLine(tokens []token) (line, rest []token) {
+	n := 1
+	for n < len(tokens) && !tokens[n].first {
+		n++
+	}
+	return tokens[:n], tokens[n:]
+}
+
+// includedName returns the argument of an #include as it is spelled, and the name in it. The name is "" if it is invalid.
+func includedName(argument []token) (spelled, name string) {
+	spelled = strings.TrimSuffix(join(argument), ";")
+	if len(spelled) < 3 || !slices.Contains([]string{`""`, "<>"}, spelled[:1]+spelled[len(spelled)-1:]) {
+		return spelled, ""
+	}
+	return spelled, spelled[1 : len(spelled)-1]
+}
+
 func (p *preprocessor) directive(word token, line *cursor, depth int) {
 	switch word.text {
 	case "include":
-		text := strings.TrimSuffix(join(line.rest), ";")
-		if len(text) < 3 || !slices.Contains([]string{`""`, "<>"}, text[:1]+text[len(text)-1:]) {
+		p.budget.spend(definitionCost)
+		_, name := includedName(line.rest)
+		if name == "" {
 			word.fail(`#include needs <FILE> or "FILE"`)
 		}
 		if depth == maxNesting {
 			word.fail("includes are nested more than %d deep", maxNesting)
 		}
-		id, tokens, err := p.include(text[1:len(text)-1], word.file)
+		id, tokens, err := p.include(name, word.file)
 		if err != nil {
 			word.fail("%v", err)
 		}
@@ -122,10 +142,13 @@ func join(tokens []token) string {
 
 // expand appends a token, or the body of the macro that it names. within lists the macros that are being expanded.
 func (p *preprocessor) expand(dst []token, t token, within []string) []token {
+	p.budget.spend(tokenCost + len(t.text) + 8*len(within))
+	p.expanded++
+
 	m, isMacro := p.macros[t.text]
-	switch p.expanded++; {
-	case p.expanded > maxTokens:
-		t.fail("more than %d tokens", maxTokens)
+	switch {
+	case p.expanded > p.budget.tokenLimit():
+		t.fail("more than %d tokens", p.budget.tokenLimit())
 	case !isMacro || slices.Contains(within, t.text):
 		return append(dst, t)
 	case m.hasParameters:

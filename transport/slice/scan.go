@@ -39,7 +39,9 @@ var tokenPattern = regexp.MustCompile(`^(?:(?:::)?\\?[A-Za-z_]\w*(?:::\\?[A-Za-z
 
 // scan splits a file into tokens, and drops its comments. It leaves invalid tokens to the parser, because the
 // preprocessor may skip them.
-func scan(file, text string) (tokens []token, err error) {
+func scan(file, text string) ([]token, error) { return scanAtMost(file, text, maxTokens) }
+
+func scanAtMost(file, text string, limit int) (tokens []token, err error) {
 	defer catch(&err)
 	next := token{file: file, line: 1, first: true}
 	for text != "" {
@@ -72,8 +74,8 @@ func scan(file, text string) (tokens []token, err error) {
 			}
 		}
 		if !blank {
-			if tokens, next.first = append(tokens, next), false; len(tokens) > maxTokens {
-				next.fail("more than %d tokens", maxTokens)
+			if tokens, next.first = append(tokens, next), false; len(tokens) > limit {
+				next.fail("more than %d tokens", limit)
 			}
 		}
 		next.line += strings.Count(text[:n], "\n")

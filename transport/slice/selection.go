@@ -1,7 +1,6 @@
 package slice
 
 import (
-	"slices"
 	"strings"
 
 	"floe/topics/subject"
@@ -12,14 +11,15 @@ type Selection struct {
 	chosen   map[string]*Definitions // by topic name or pattern
 	patterns []string                // the keys of chosen that are valid patterns, in the given order
 	others   *Definitions
+	all      *Definitions
 }
 
 // Select chooses interfaces as [Definitions.Only] does. A choice is TOPIC=NAME, PATTERN=NAME, or NAME for all other
 // topics. Choices for the same topics add up.
 func (s *Definitions) Select(choices []string) (_ *Selection, err error) {
-	selection := &Selection{chosen: map[string]*Definitions{}, others: s}
+	selection := &Selection{chosen: map[string]*Definitions{}, others: s, all: s}
 	names := map[string][]string{}
-	var general []string
+	var general, keys []string
 	for _, choice := range choices {
 		i := strings.LastIndexByte(choice, '=') // a topic's name may contain one too
 		if i < 0 {
@@ -27,12 +27,18 @@ func (s *Definitions) Select(choices []string) (_ *Selection, err error) {
 			continue
 		}
 		key := choice[:i]
+		if names[key] == nil {
+			keys = append(keys, key)
+		}
 		names[key] = append(names[key], choice[i+1:])
+	}
+
+	for _, key := range keys {
 		selection.chosen[key], err = s.Only(names[key])
 		if err != nil {
 			return nil, err
 		}
-		if subject.ValidPattern(key) && !slices.Contains(selection.patterns, key) {
+		if subject.ValidPattern(key) {
 			selection.patterns = append(selection.patterns, key)
 		}
 	}

@@ -1,5 +1,6 @@
 // Package slice reads Slice, the interface language of Ice 3.7 and 3.8, and converts the parameters of an event between
-// Ice's encoding and JSON or text. Start at [Load].
+// Ice's encoding and JSON or text. Start at [Load], which reads files. [Collect] turns them into what a cluster stores,
+// and [Compile] reads that on each node.
 //
 // An event names its operation but not its interface, and its bytes do not describe themselves. The decoder is therefore
 // stricter than Ice: it accepts an event only if the operation has one meaning that explains every byte. The parser is
@@ -29,35 +30,49 @@ type Definitions struct {
 	interfaces []*definition
 	operations map[string][]*operation // the distinct operations of each name
 	classes    classIndex
+	budget     *budget // set only while a node compiles them
 }
 
 // Load reads Slice files, and the *.ice files in and below directories. As in Ice's compilers, each file is read by
 // itself with its includes, so unrelated files may define the same names and use the same include guards.
 func Load(paths []string) (*Definitions, error) {
-	var files []string
-	src := &sources{scanned: map[string][]token{}}
+	defs, _, err := load(paths)
+	return defs, err
+}
+
+// load is like Load, and also returns the files that it has read.
+func load(paths []string) (*Definitions, *sources, error) {
+	src := &sources{byID: map[string]*source{}, byPath: map[string]*source{}}
+	var files, names []string
 	for _, path := range paths {
 		found, dir, err := listFiles(path)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		files, src.dirs = append(files, found...), append(src.dirs, dir)
+		for _, file := range found {
+			name, _ := filepath.Rel(dir, file) // cannot fail: file begins with dir
+			names = append(names, name)
+		}
+		files = append(files, found...)
+		src.dirs = append(src.dirs, dir)
 	}
 	for _, file := range files {
 		src.dirs = append(src.dirs, filepath.Dir(file))
 	}
 	src.dirs = slices.Compact(src.dirs)
+
 	defs := newDefinitions()
-	for _, file := range files {
-		id, tokens, err := src.read(file)
-		if err == nil {
-			err = defs.add(id, tokens, src.include)
-		}
+	for i, path := range files {
+		file, err := src.read(path)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
+		}
+		src.roots = append(src.roots, root{file, names[i]})
+		if err := defs.add(file.id, file.tokens, src.include); err != nil {
+			return nil, nil, err
 		}
 	}
-	return defs, nil
+	return defs, src, nil
 }
 
 // listFiles returns the Slice files that a path stands for, and the directory in which to look for includes.
@@ -74,7 +89,7 @@ func listFiles(path string) (files []string, dir string, err error) {
 		if hidden && entry.IsDir() {
 			return fs.SkipDir
 		}
-		if !hidden && strings.EqualFold(filepath.Ext(name), ".ice") && isFile(name) {
+		if !hidden && hasSliceExtension(name) && isFile(name) {
 			files = append(files, name)
 		}
 		return nil
@@ -85,6 +100,8 @@ func listFiles(path string) (files []string, dir string, err error) {
 	return files, path, err
 }
 
+func hasSliceExtension(name string) bool { return strings.EqualFold(filepath.Ext(name), ".ice") }
+
 func newDefinitions() *Definitions {
 	return &Definitions{operations: map[string][]*operation{}, classes: newClassIndex()}
 }
@@ -92,7 +109,7 @@ func newDefinitions() *Definitions {
 // add adds the definitions of one file and its includes.
 func (s *Definitions) add(id string, tokens []token, include includer) (err error) {
 	defer catch(&err)
-	p := parser{cursor: preprocess(id, tokens, include), into: s, names: map[string]*definition{}}
+	p := parser{cursor: preprocess(id, tokens, include, s.budget), into: s, names: map[string]*definition{}}
 	for !p.done() {
 		p.definition()
 	}
@@ -101,6 +118,7 @@ func (s *Definitions) add(id string, tokens []token, include includer) (err erro
 
 func (s *Definitions) addOperations(of *definition) {
 	for _, op := range of.operations {
+		s.budget.spend(operationCost + len(op.owner) + len(op.digest)*len(s.operations[op.name]))
 		same := func(o *operation) bool { return o.digest == op.digest && o.mode == op.mode }
 		if !slices.ContainsFunc(s.operations[op.name], same) {
 			s.operations[op.name] = append(s.operations[op.name], op)
@@ -109,33 +127,38 @@ func (s *Definitions) addOperations(of *definition) {
 }
 
 func (s *Definitions) addClass(id string, class *definition) {
+	s.budget.spend(len(class.digest) * len(s.classes.byID[id]))
 	if !slices.ContainsFunc(s.classes.byID[id], func(c *definition) bool { return c.digest == class.digest }) {
 		s.classes.byID[id] = append(s.classes.byID[id], class)
 	}
 }
 
 // Only limits the operations to those that the named interfaces define or inherit. A name may omit outer modules.
-func (s *Definitions) Only(interfaces []string) (*Definitions, error) {
+func (s *Definitions) Only(interfaces []string) (_ *Definitions, err error) {
+	defer catch(&err)
 	var todo []*definition
 	for _, name := range interfaces {
-		before := len(todo)
+		s.budget.spend(8 * len(s.interfaces))
+		before, suffix := len(todo), "::"+name
 		for _, d := range s.interfaces {
-			if d.name == name || strings.HasSuffix(d.name, "::"+name) {
+			if d.name == name || strings.HasSuffix(d.name, suffix) {
 				todo = append(todo, d)
 			}
 		}
 		if len(todo) == before {
-			return nil, fmt.Errorf("the Slice files define no interface %q", name)
+			return nil, fmt.Errorf("the Slice files define no interface %.300q", name)
 		}
 	}
-	only := &Definitions{operations: map[string][]*operation{}, classes: s.classes}
+	only := &Definitions{operations: map[string][]*operation{}, classes: s.classes, budget: s.budget}
 	for seen := map[*definition]bool{}; len(todo) > 0; todo = todo[1:] {
 		if d := todo[0]; !seen[d] {
 			seen[d] = true
+			s.budget.spend(tokenCost * (1 + len(d.bases)))
 			only.addOperations(d)
 			todo = append(todo, d.bases...)
 		}
 	}
+	only.budget = nil
 	return only, nil
 }
 

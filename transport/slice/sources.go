@@ -11,10 +11,35 @@ import (
 	"floe/transport/textfile"
 )
 
-// sources finds and scans files.
+// sources finds and scans the files of this machine.
 type sources struct {
-	dirs    []string
-	scanned map[string][]token
+	dirs   []string
+	byID   map[string]*source
+	byPath map[string]*source
+
+	roots      []root
+	inclusions []inclusion // in the order in which they were read
+}
+
+// source is a file that was read.
+type source struct {
+	id       string // the same for all paths to it
+	text     string
+	tokens   []token
+	includes map[string]*source // by the name in the #include
+}
+
+// root is a file that a user has named. name is relative to the named directory, or else the base name.
+type root struct {
+	*source
+	name string
+}
+
+// inclusion is an #include that was followed to a file.
+type inclusion struct {
+	from, target *source
+	written      string
+	isBeside     bool // it was found relative to the including file
 }
 
 // systemDirs are where Ice's packages install their Slice files.
@@ -30,56 +55,81 @@ var standard = map[string]string{
 	"Ice/Current.ice":  "#include <Ice/Context.ice>\n#include <Ice/Identity.ice>",
 }
 
-// read returns the tokens of a file, and an id that is the same for all paths to it.
-func (s *sources) read(path string) (id string, tokens []token, err error) {
-	if id, err = filepath.Abs(path); err != nil {
-		return "", nil, err
+func (s *sources) read(path string) (*source, error) {
+	id, err := filepath.Abs(path)
+	if err != nil {
+		return nil, err
 	}
 	if resolved, err := filepath.EvalSymlinks(id); err == nil { // fails for a pipe
 		id = resolved
 	}
-	if tokens, ok := s.scanned[id]; ok {
-		return id, tokens, nil
+	if file := s.byID[id]; file != nil {
+		return file, nil
 	}
+
+	file := &source{id: id, includes: map[string]*source{}}
+	if file.text, err = readText(path); err != nil {
+		return nil, err
+	}
+	if file.tokens, err = scan(path, file.text); err != nil {
+		return nil, err
+	}
+	s.byID[id] = file
+	s.byPath[path] = file
+	return file, nil
+}
+
+// readText returns the normalized content of a file.
+func readText(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return "", nil, err
+		return "", err
 	}
 	defer f.Close()
+
 	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if err != nil {
-		return "", nil, err
+		return "", err
 	}
 	if len(text) > maxFile {
-		return "", nil, fmt.Errorf("%s is larger than %d bytes", path, maxFile)
+		return "", fmt.Errorf("%s is larger than %d bytes", path, maxFile)
 	}
-	s.scanned[id], err = scan(path, textfile.Normalize(string(text)))
-	return id, s.scanned[id], err
+	return textfile.Normalize(string(text)), nil
 }
 
 // include implements includer. It also tries the parents of the including file, where <project/Types.ice> usually is.
-func (s *sources) include(name, from string) (id string, tokens []token, err error) {
-	name = strings.ReplaceAll(name, `\`, "/")
+func (s *sources) include(written, from string) (id string, tokens []token, err error) {
+	name := strings.ReplaceAll(written, `\`, "/")
 	dirs := slices.Concat([]string{filepath.Dir(from)}, s.dirs)
 	for dir, _ := filepath.Abs(dirs[0]); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		dirs = append(dirs, filepath.Dir(dir))
 	}
-	if dirs = append(dirs, systemDirs...); filepath.IsAbs(name) {
+	dirs = append(dirs, systemDirs...)
+	if filepath.IsAbs(name) {
 		dirs = []string{""}
 	}
-	for _, dir := range dirs {
-		if path := filepath.Join(dir, name); isFile(path) {
-			return s.read(path)
-		}
+
+	i := slices.IndexFunc(dirs, func(dir string) bool { return isFile(filepath.Join(dir, name)) })
+	if i < 0 {
+		return includeStandard(name, from)
 	}
-	return includeStandard(name, from)
+	file, err := s.read(filepath.Join(dirs[i], name))
+	if err != nil {
+		return "", nil, err
+	}
+
+	if including := s.byPath[from]; including != nil && including.includes[written] == nil { // nil for a standard file
+		including.includes[written] = file
+		s.inclusions = append(s.inclusions, inclusion{from: including, target: file, written: name, isBeside: i == 0})
+	}
+	return file.id, file.tokens, nil
 }
 
 // includeStandard is an includer that reads no file.
 func includeStandard(name, _ string) (id string, tokens []token, err error) {
 	text, ok := standard[name]
 	if !ok {
-		return "", nil, fmt.Errorf("cannot find the included file %.200q; add its directory to --slice", name)
+		return "", nil, fmt.Errorf("cannot find the included file %.200q; add its directory to the paths", name)
 	}
 	tokens, err = scan(name, text)
 	return name, tokens, err

@@ -87,6 +87,8 @@ var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindAddGroup:        {`http.*: add group billing to A$`},
 	fsm.KindSetGroup:        {`http.*: prefetch of group billing of A from 0 to 2$`},
 	fsm.KindDropGroup:       {`http.*: remove group billing from A$`},
+	fsm.KindSetSlice:        {`http.*: load Slice definitions: add A.ice$`},
+	fsm.KindDropSlice:       {`http.*: remove the Slice definitions: remove A.ice$`},
 	fsm.KindDropToken:       {`http.*: remove token \\".*\\"$`},
 
 	fsm.KindSetAccessDefault:  {`http.*: set the access default to allow$`},
@@ -163,6 +165,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 		{"clusters", "add", "east", other.Peer()}, {"clusters", "add", "east", floetest.StartNode(t, "next").Peer(), "--replace"},
 		{"clusters", "remove", "east"}, {"create", "F"},
 		{"policy", "set", "a.>", "--durable"}, {"policy", "remove", "a.>"},
+		{"slice", "load", file("A.ice", "interface I { void f(); }")}, {"slice", "remove"},
 		{"access", "grant", "10.0.5.0/24", "--publish", "A"}, {"access", "revoke", "10.0.5.0/24", "--allow-widening"},
 		{"access", "default", "allow"}, {"cert", "revoke", strings.Repeat("0", 32)},
 		{"import", "icestorm", "--leave-out", "--service-at", "127.0.0.1:44701",
@@ -203,7 +206,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].WaitLog(`what="destroy I"`)
 	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
-	const changes = 45
+	const changes = 47
 	done := map[uint64]auditRecord{}
 	for i, n := range c.Nodes {
 		refused := 0

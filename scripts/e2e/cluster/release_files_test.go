@@ -56,6 +56,9 @@ func TestReleaseExportApplies(t *testing.T) {
 		if _, ok := want["rmr.txt"]; !ok { // nor this one below version 12
 			want["rmr.txt"] = "routes relay off\nroutes listeners none\n"
 		}
+		if _, ok := want["slice.txt"]; !ok {
+			want["slice.txt"] = "slice none\n"
+		}
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("exported\n%s\nwant\n%s", got, want)
 		}

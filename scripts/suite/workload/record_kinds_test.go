@@ -17,6 +17,8 @@ func TestRecordKindsCoverEveryCommandOfUsers(t *testing.T) {
 		fsm.KindCommitRestore:    "the procedure restore",
 		fsm.KindSetStandby:       "would stop the run's route tables",
 		fsm.KindSetAccessDefault: "would lock out the run's Ice clients",
+		fsm.KindSetSlice:         "replaces one record of the whole cluster, and the workload needs many",
+		fsm.KindDropSlice:        "as KindSetSlice",
 		fsm.KindChangeFacts:      "comes from the RIC's managers",
 	}
 	for _, k := range recordKinds {

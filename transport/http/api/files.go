@@ -6,12 +6,14 @@ import (
 	"unicode/utf8"
 )
 
-// File is a script, a route file or an undo file.
+// File is a script, a route file, a Slice file or an undo file.
 type File struct {
 	Name string `json:"name"`
 	// Text is the content. Data takes its place if the content is not UTF-8.
 	Text string `json:"text,omitempty"`
 	Data []byte `json:"data,omitempty"`
+	// Included marks a Slice file that is read only where another includes it.
+	Included bool `json:"included,omitempty"`
 }
 
 // NewFile returns a file with that content.
@@ -35,10 +37,11 @@ type Export struct {
 
 // ApplyFiles is a request to validate several files together, and then apply them.
 type ApplyFiles struct {
+	// Files has the Slice files too, as slice/NAME.ice, if a script has the command slice load.
 	Files []File `json:"files"`
 	// Prune removes what the files do not name, of each kind that they contain.
 	Prune bool `json:"prune,omitempty"`
-	// Only limits Prune to these kinds: topics, links, groups, meids, clusters, policies, grants, relay or listeners.
+	// Only limits Prune to these kinds: topics, links, groups, meids, clusters, policies, grants, relay, listeners or slice.
 	Only []string `json:"only,omitempty"`
 	// Match limits Prune to the topics that match one of these NATS patterns, and to their outgoing links and groups.
 	Match []string `json:"match,omitempty"`

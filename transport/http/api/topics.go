@@ -146,6 +146,7 @@ type Applied struct {
 	// Index is the Raft index that the response reflects.
 	Index uint64 `json:"index"`
 	// Removed and Added are lines of an export: clusters, policies, grants, the relay, RMR listeners, routes and MEIDs.
+	// Those that begin with "slice" describe the Slice definitions.
 	Removed []string `json:"removed,omitempty"`
 	Added   []string `json:"added,omitempty"`
 	// Routes is set if routes or MEIDs were changed.
@@ -156,6 +157,8 @@ type Applied struct {
 	AtRisk []Discarded `json:"at_risk,omitempty"`
 	// Gains lists the principals that gain access.
 	Gains []Gain `json:"gains,omitempty"`
+	// BreaksSlice is the Breaks of [SliceChanged].
+	BreaksSlice bool `json:"breaks_slice,omitempty"`
 	// RaisesVersion is false; see [Plan].
 	RaisesVersion bool `json:"raises_version,omitempty"`
 	// Refusal is set in a dry run if the real apply would be refused because removing a grant widens access.

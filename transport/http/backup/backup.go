@@ -58,6 +58,8 @@ type Header struct {
 	MEIDs       int `json:"meids"`
 	// Groups counts the durable queue groups, which are not among the Subscribers.
 	Groups int `json:"groups,omitempty"`
+	// SliceFiles counts the files of the Slice definitions.
+	SliceFiles int `json:"slice_files,omitempty"`
 	// Tokens and Grants are the numbers of access tokens and grants that the source cluster had. Access is true if the
 	// content includes them.
 	Tokens int  `json:"tokens,omitempty"`

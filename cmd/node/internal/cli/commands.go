@@ -22,6 +22,7 @@ func Commands() []*command.Spec {
 		rmr.RouteCommands(), rmr.MEIDCommands(), rmr.MessageCommands(), monitor.TraceCommands(),
 		graph.HistoryCommands(), monitor.TopCommands(),
 		monitor.ClientCommands(), inShell(graph.PolicyCommands()), inShell(graph.GroupCommands()), inShell(event.FailedCommands()),
+		inShell(graph.SliceCommands()),
 		monitor.StatusCommands(), member.Commands(), node.SettingCommands(),
 		backup.Commands(), backup.RecoverCommands(), graph.ClusterCommands(), backup.ImportCommands(),
 		security.CertCommands(), security.TokenCommands(), inShell(security.AccessCommands()), security.KeyCommands(),

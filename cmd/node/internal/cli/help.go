@@ -24,7 +24,7 @@ type helpGroup struct {
 var commandGroups = []helpGroup{
 	{"Nodes", "start dev config settings ready drain"},
 	{"Topics", "create destroy topics link unlink links graph export apply admin"},
-	{"Events", "pub sub subscribers unsubscribe policy group failed"},
+	{"Events", "pub sub subscribers unsubscribe policy group failed slice"},
 	{"RMR", "routes meid send recv"},
 	{"Monitoring", "status top clients disconnect trace watch debug"},
 	{"Cluster", "members join leave remove scale-down transfer clusters"},

@@ -16,6 +16,7 @@ type desired struct {
 	desiredGraph
 	desiredSettings
 	desiredGroups
+	desiredSlice
 	// hasGraph is true if the files describe the graph, so that it can be pruned.
 	hasGraph   bool
 	scripts    []*inputFile
@@ -71,6 +72,11 @@ func IsUndoFile(f api.File) bool { return strings.HasPrefix(f.Content(), undoMag
 func parseFiles(files []api.File, wireError func(error) *api.Error, size func(text string) error) (*desired, error) {
 	d := &desired{desiredGraph: *newDesiredGraph(), wireError: wireError}
 	for _, file := range files {
+		if sliceFile, ok := cutSliceFile(file); ok {
+			d.sliceFiles = append(d.sliceFiles, sliceFile)
+			continue
+		}
+
 		f := &inputFile{name: file.Name, text: file.Content(), alone: len(files) == 1}
 		var err error
 		switch isUndo := IsUndoFile(file); {
@@ -83,11 +89,14 @@ func parseFiles(files []api.File, wireError func(error) *api.Error, size func(te
 		default:
 			err = d.addScript(f, size)
 		}
+		if err != nil && isSliceName(f.name) {
+			err = errorf(api.BadRequest, "%s", sliceFileHint)
+		}
 		if err != nil {
 			return nil, f.wrap(wireError(err))
 		}
 	}
-	return d, nil
+	return d, d.prepareSlice()
 }
 
 // largeScript is the size in bytes above which a script is checked against the limits before it is parsed.
@@ -126,7 +135,7 @@ func (d *desired) addEmpty(f *inputFile) {
 	case name == "meids.txt":
 		d.routeFiles = append(d.routeFiles, &inputFile{name: f.name, text: "meid_map|start\nmeid_map|end|0\n"})
 	case name == "routes.txt", path.Ext(name) == ".rt": // routes are replaced by a table, and never pruned
-	case name == "rmr.txt": // it may be a user's own file, from before exports had one
+	case name == "rmr.txt", name == "slice.txt": // it may be a user's own file, from before exports had one
 	case f.alone, strings.HasPrefix(name, "graph"):
 		f.emptyGraph, d.hasGraph = true, true
 	}
@@ -153,9 +162,11 @@ func (d *desired) add(at place, c script.Command) (err error) {
 		err = d.addAccess(at, words[1:])
 	case "routes":
 		err = d.addRoutesCommand(at, words[1:])
+	case "slice":
+		err = d.addSliceCommand(at, words[1:])
 	default:
 		err = fmt.Errorf("%.100q is not allowed in a graph script, which holds create and link commands, "+
-			"or clusters, policy, group, access and routes%s", words[0], commentHint(words[0]))
+			"or clusters, policy, group, slice, access and routes%s", words[0], commentHint(words[0]))
 	}
 	if err != nil {
 		return lineError(at.line, err.Error())

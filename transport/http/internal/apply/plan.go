@@ -20,6 +20,7 @@ import (
 	"floe/transport/http/internal/diff"
 	"floe/transport/http/internal/imported"
 	"floe/transport/http/internal/plan"
+	"floe/transport/slice"
 )
 
 // The kinds of things that can be pruned.
@@ -33,9 +34,11 @@ const (
 	kindGrants    = "grants"
 	kindRelay     = "relay"
 	kindListeners = "listeners"
+	kindSlice     = "slice"
 )
 
-var pruneKinds = []string{kindTopics, kindLinks, kindMEIDs, kindClusters, kindPolicies, kindGrants, kindGroups, kindRelay, kindListeners}
+var pruneKinds = []string{kindTopics, kindLinks, kindMEIDs, kindClusters, kindPolicies, kindGrants, kindGroups, kindRelay, kindListeners,
+	kindSlice}
 
 // matchedKinds are the kinds that a pattern of topics can select.
 var matchedKinds = []string{kindTopics, kindLinks, kindGroups}
@@ -74,6 +77,8 @@ type applyPlan struct {
 	// routesFirst is set if the routes decide whether a topic can be destroyed. Otherwise they follow their topics.
 	routesFirst bool
 	isUndo      bool // the ops come from an undo file
+	// sliceRefusal is set if the files would remove Slice definitions although they are not pruned.
+	sliceRefusal string
 
 	Simulation
 	steps []fsm.Op // what is proposed: batches, and the routes
@@ -113,7 +118,8 @@ func (p *applyPlan) inPruneScope(kind, topic string) bool {
 // removes reports whether the described plan takes anything away.
 func (p *applyPlan) removes() bool {
 	isRemoval := func(c api.Change) bool { return c.Op == "destroy" || c.Op == "unlink" || c.Op == "unsubscribe" }
-	return len(p.out.Removed) > 0 || slices.ContainsFunc(p.out.Changes, isRemoval)
+	replacesSlice := p.all.Slice != nil && p.all.Slice != p.after.Slice
+	return len(p.out.Removed) > 0 || replacesSlice || slices.ContainsFunc(p.out.Changes, isRemoval)
 }
 
 // compare plans the ops for the files.
@@ -130,6 +136,11 @@ func (p *applyPlan) compare(d *desired, routeOptions func(*fsm.View) routing.Opt
 	if err != nil {
 		return err
 	}
+	definitions, err := p.sliceOps(&d.desiredSlice)
+	if err != nil {
+		return err
+	}
+	last = append(last, definitions...) // after the removal of any topic with a reserved name
 	// Removals come first, so that a script can replace the links of a topic that is at the limit. A queue
 	// group goes before its durable policy, and comes after it.
 	p.groups = slices.Concat([][]fsm.Op{ops.droppedGroups, first}, slices.Collect(slices.Chunk(ops.removals, 1000)), ops.files,
@@ -254,6 +265,7 @@ func (p *applyPlan) report(harm api.Plan, listeners map[string]bool) error {
 	if p.out.Refusal == "" && !p.req.Takeover {
 		p.out.Refusal = p.takeoverRefusal(listeners)
 	}
+	p.out.Refusal = cmp.Or(p.out.Refusal, p.sliceRefusal)
 	if p.out.Refusal == "" || p.req.Check {
 		return nil
 	}
@@ -291,6 +303,12 @@ func (p *applyPlan) describe(ctx context.Context) error {
 		was, is := settingLines(p.all), settingLines(p.after)
 		out.Removed, out.Added = linesNotIn(is, was), linesNotIn(was, is)
 	}
+	definitions := slice.Compare(p.all.Slice, p.after.Slice)
+	out.BreaksSlice = definitions.Breaks
+	removed, added, warnings := SliceLines(definitions)
+	out.Removed = append(out.Removed, removed...)
+	out.Added = append(out.Added, added...)
+	out.Warnings = append(out.Warnings, warnings...)
 	for _, op := range p.batch.Ops {
 		if o, ok := op.(fsm.ChangeAccess); ok {
 			p.warnAboutGrants(o)
@@ -303,7 +321,11 @@ func (p *applyPlan) describe(ctx context.Context) error {
 	var parts []string
 	if needsID && len(out.Changes)+len(out.Removed)+len(out.Added) > 0 {
 		receivers := p.transition().Losses(ctx) // without counts, which keep changing
-		parts = append(parts, fingerprint(p.all.ClusterID, out.Changes, out.Removed, out.Added, receivers))
+		values := []any{p.all.ClusterID, out.Changes, out.Removed, out.Added, receivers}
+		if p.all.Slice != p.after.Slice { // the lines do not show the texts
+			values = append(values, p.all.Slice, p.after.Slice)
+		}
+		parts = append(parts, fingerprint(values...))
 	}
 	if p.routes != nil {
 		routes := diff.Routes(p.before, p.after)

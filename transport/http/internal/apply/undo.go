@@ -144,7 +144,7 @@ func offerFile(v *fsm.View, file []byte, receipt string) error {
 // restores reports whether an op of an undo brings something back. If none does, the change only adds.
 func restores(op fsm.Op) bool {
 	switch o := op.(type) {
-	case fsm.DestroyTopic, fsm.Unlink, fsm.DropCluster, fsm.DropPolicy, fsm.DropGroup:
+	case fsm.DestroyTopic, fsm.Unlink, fsm.DropCluster, fsm.DropPolicy, fsm.DropGroup, fsm.DropSlice:
 		return false
 	case fsm.ChangeAccess:
 		return len(o.Set) > 0
@@ -246,6 +246,7 @@ func parseUndo(text string) (*undoFile, error) {
 			u.routes = append(u.routes, o.Blocks...)
 			continue
 		case fsm.CreateTopic, fsm.DestroyTopic, fsm.Link, fsm.Unlink, fsm.Subscribe, fsm.AddGroup, fsm.SetGroup, fsm.DropGroup:
+		case fsm.SetSlice, fsm.DropSlice:
 		default:
 			if !isSetting(o) {
 				return nil, lineError(line, "an undo file cannot hold this kind of change")

@@ -48,8 +48,16 @@ func undoItems(v *fsm.View, op fsm.Op) []undoItem {
 		return accessItems(v, o)
 	case fsm.SetRelay:
 		return []undoItem{relayItem(v.Distribution.Relay, o)}
+	case fsm.SetSlice:
+		return []undoItem{sliceItem(v, (*fsm.Slice)(&o))}
+	case fsm.DropSlice:
+		return []undoItem{sliceItem(v, nil)}
 	}
 	return nil
+}
+
+func sliceItem(v *fsm.View, restored *fsm.Slice) undoItem {
+	return undoItem{name: "the Slice definitions", current: sliceValue(v.Slice), restored: sliceValue(restored)}
 }
 
 func targetOfLink(v *fsm.View, l fsm.Link) topics.Identity {

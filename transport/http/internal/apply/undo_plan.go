@@ -77,7 +77,8 @@ func (p *applyPlan) undoEach(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View,
 			return nil, err
 		case refused.Kind == fsm.ErrGroup:
 			p.postponed = append(p.postponed, postponedOp{op, err})
-		case refused.Kind == fsm.ErrDenied, refused.Kind == fsm.ErrInUse, refused.Kind == topics.ErrNoTopic && restores(op):
+		case refused.Kind == fsm.ErrDenied, refused.Kind == fsm.ErrInUse, refused.Kind == fsm.ErrReserved,
+			refused.Kind == topics.ErrNoTopic && restores(op):
 			p.warn("not undone: %v", err)
 		case !slices.Contains(alreadyDone, refused.Kind):
 			return nil, err
@@ -129,6 +130,9 @@ func (p *applyPlan) admit(v *fsm.View, op fsm.Op) (fsm.Op, error) {
 	case fsm.ChangeAccess:
 		o.By = p.requester
 		return o, p.checkAdministrator()
+	case fsm.SetSlice:
+		stored, err := prepareSliceOp(o)
+		return stored.Op(), err
 	case fsm.Link:
 		if p.permissions != nil && o.Remote != nil && o.Remote.Cluster != "" { // a grant covers the name, not the id
 			to, err := p.remote(o.Remote.Identity.Category, topics.TopicName(o.Remote.Identity))

@@ -80,6 +80,9 @@ func runBackup(ctx context.Context, s *command.Session, c *command.Call) error {
 func printBackupContent(s *command.Session, h backup.Header) {
 	s.Linef("cluster %s at index %d, digest %s", h.ClusterID, h.Index, h.Digest)
 	s.Linef("%s", contentText(h.Topics, h.Links, h.Subscribers, h.Groups, h.Routes, h.MEIDs))
+	if h.SliceFiles > 0 {
+		s.Linef("%s", api.Plural(h.SliceFiles, "Slice file"))
+	}
 	if h.Access {
 		s.Linef("%s", accessText(h.Tokens, h.Grants))
 	} else if h.Tokens+h.Grants > 0 {

@@ -83,10 +83,13 @@ type replacement struct {
 	// Policies lists the policies that are removed or changed.
 	Policies      []string `json:"policies"`
 	ChangesRoutes bool     `json:"changes_routes"`
+	// ChangesSlice is set if Slice definitions are removed or changed.
+	ChangesSlice bool `json:"changes_slice,omitempty"`
 }
 
 func replacementOf(old, next *fsm.View, plan api.Plan) replacement {
 	r := replacement{Plan: plan, Policies: []string{}, ChangesRoutes: old.Routes.State().Digest() != next.Routes.State().Digest()}
+	r.ChangesSlice = old.Slice != nil && !old.Slice.Equal(next.Slice)
 	for _, p := range old.Policies {
 		if !slices.Contains(next.Policies, p) {
 			r.Policies = append(r.Policies, p.String())
@@ -137,6 +140,9 @@ func printReplaced(s *command.Session, old, next *fsm.View, plan api.Plan) {
 	}
 	if rest.ChangesRoutes {
 		console.Fprintf(s.Out, "changes the routes or MEIDs\n")
+	}
+	if rest.ChangesSlice {
+		console.Fprintf(s.Out, "removes or changes the Slice definitions\n")
 	}
 	s.PrintWarnings(plan.Warnings)
 }

@@ -28,16 +28,17 @@ func applyCommand() *command.Spec {
 same command finishes the job. A directory stands for its *.txt and *.rt files.
 
 A script has create, link, clusters add, policy set, group add, access grant, access
-default, routes relay and routes listeners add commands. A file that begins with newrt,
-updatert or meid_map is a route file, and newrt replaces all loaded routes. Otherwise
-only --prune removes what the files do not name, and only of the kinds that they contain.
+default, routes relay, routes listeners add and slice load commands. A file that begins
+with newrt, updatert or meid_map is a route file, and newrt replaces all loaded routes.
+Otherwise only --prune removes what the files do not name, and only of the kinds that
+they contain.
 
 If no node can be reached, --check validates the files by themselves, and names on
 standard error what only a cluster can check.`,
 		Flags: func(f *pflag.FlagSet) {
 			f.Bool("prune", false, "remove what the files do not name")
 			f.Var(&flagvalue.Repeated{Kind: "kind"}, "only",
-				"prune only this `KIND`: links, topics, groups, meids, clusters, policies, grants, relay or listeners; repeatable")
+				"prune only this `KIND`: links, topics, groups, meids, clusters, policies, grants, relay, listeners or slice; repeatable")
 			f.Var(&flagvalue.Repeated{Kind: "pattern"}, "match", "prune only the topics that match `PATTERN`, and their links and groups; repeatable")
 			f.Bool("allow-empty", false, "prune even if a file has no command")
 			f.Bool("allow-skipped", false, "prune even if a directory holds commands that are not applied")
@@ -134,7 +135,7 @@ func planApply(ctx context.Context, s *command.Session, c *command.Call, req *ap
 		return command.Preview{}, err
 	}
 	plan := api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Gains: would.Gains}
-	if !plan.NeedsConsent() {
+	if !plan.NeedsConsent() && !would.BreaksSlice {
 		return command.Preview{}, nil
 	}
 	req.IfPlan = would.Plan
@@ -201,53 +202,114 @@ func applyRoutes(ctx context.Context, s *command.Session, c *command.Call, path,
 	return applyRouteFile(ctx, s, path, text)
 }
 
-// inputFiles reads the files and directories that args name.
-func inputFiles(s *command.Session, args []string) (files []api.File, err error) {
-	seen, size := map[string]bool{}, 0
-	for _, arg := range args {
-		paths := []string{arg}
-		if info, err := os.Stat(arg); err == nil && info.IsDir() && arg != "-" {
-			if paths, err = filesIn(s, arg, args); err != nil {
-				return nil, err
-			}
-		}
-		for _, path := range paths {
-			if seen[filepath.Clean(path)] {
-				continue
-			}
-			seen[filepath.Clean(path)] = true
-			text, err := s.ReadFile(path, server.RoutesLimit)
-			if err != nil {
-				return nil, err
-			}
-			if size += len(text); size > server.RoutesLimit {
-				return nil, fmt.Errorf("the files have more than %d bytes together", server.RoutesLimit)
-			}
-			if path == "-" && len(args) > 1 {
-				path = "standard input"
-			}
-			files = append(files, api.NewFile(path, text))
-		}
+// inputFiles reads the files and directories that args name, and the Slice files that their scripts name.
+func inputFiles(s *command.Session, args []string) ([]api.File, error) {
+	listed, err := listInput(args)
+	if err != nil {
+		return nil, err
 	}
-	return files, nil
-}
+	files, err := readInput(s, listed.paths, len(args) > 1)
+	if err != nil {
+		return nil, err
+	}
+	definitions, err := sliceInputOf(files)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := definitions.collect()
+	if err != nil {
+		return nil, err
+	}
 
-// filesIn lists the files of a directory that apply reads. It warns of the others, unless they are among args.
-func filesIn(s *command.Session, dir string, args []string) (paths []string, err error) {
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		switch path := filepath.Join(dir, e.Name()); {
-		case isApplied(e.Name()):
-			paths = append(paths, path)
-		case slices.ContainsFunc(args, func(arg string) bool { return filepath.Clean(arg) == path }):
-		case !neverInput.MatchString(e.Name()):
+	for _, path := range listed.skipped {
+		switch {
+		case isSliceFile(path):
+			warnIfNotLoaded(s, stored, path)
+		case definitions.reaches(path), slices.Contains(listed.emptyDirs, filepath.Dir(path)) && definitions.reaches(filepath.Dir(path)):
+		default:
 			console.Fprintf(s.Err, "warning: skipped %s, which is no *.txt or *.rt file\n", path)
 		}
 	}
-	if err == nil && len(paths) == 0 {
-		err = fmt.Errorf("%s has no *.txt or *.rt file", dir)
+	for _, dir := range listed.emptyDirs {
+		if !definitions.reaches(dir) { // as in floe apply config/*
+			return nil, fmt.Errorf("%s has no *.txt or *.rt file", dir)
+		}
 	}
-	return paths, err
+
+	if stored == nil {
+		return files, nil
+	}
+
+	var scripts []api.File
+	for _, f := range files {
+		if isSliceFile(f.Name) {
+			warnIfNotLoaded(s, stored, f.Name)
+		} else {
+			scripts = append(scripts, f)
+		}
+	}
+	return append(scripts, http.SliceFiles(stored, script.SliceDir+"/")...), nil
+}
+
+// inputList holds the paths that the arguments of an apply stand for.
+type inputList struct {
+	paths     []string
+	skipped   []string // the other entries of directories, unless they are never input or are among the arguments
+	emptyDirs []string // those without a file to read
+}
+
+func listInput(args []string) (inputList, error) {
+	var list inputList
+	for _, arg := range args {
+		if info, err := os.Stat(arg); err != nil || !info.IsDir() || arg == "-" {
+			list.paths = append(list.paths, arg)
+			continue
+		}
+		entries, err := os.ReadDir(arg)
+		if err != nil {
+			return inputList{}, err
+		}
+
+		before := len(list.paths)
+		for _, e := range entries {
+			switch path := filepath.Join(arg, e.Name()); {
+			case isApplied(e.Name()):
+				list.paths = append(list.paths, path)
+			case slices.ContainsFunc(args, func(arg string) bool { return filepath.Clean(arg) == path }):
+			case !neverInput.MatchString(e.Name()):
+				list.skipped = append(list.skipped, path)
+			}
+		}
+		if len(list.paths) == before {
+			list.emptyDirs = append(list.emptyDirs, filepath.Clean(arg))
+		}
+	}
+	return list, nil
+}
+
+// readInput reads each of the paths once. If there are several arguments, standard input gets a name.
+func readInput(s *command.Session, paths []string, severalArgs bool) (files []api.File, err error) {
+	seen, size := map[string]bool{}, 0
+	for _, path := range paths {
+		if seen[filepath.Clean(path)] {
+			continue
+		}
+		seen[filepath.Clean(path)] = true
+
+		text, err := s.ReadFile(path, server.RoutesLimit)
+		if err != nil {
+			return nil, err
+		}
+		size += len(text)
+		if size > server.RoutesLimit {
+			return nil, fmt.Errorf("the files have more than %d bytes together", server.RoutesLimit)
+		}
+		if path == "-" && severalArgs {
+			path = "standard input"
+		}
+		files = append(files, api.NewFile(path, text))
+	}
+	return files, nil
 }
 
 // isApplied reports whether apply reads the file of a directory that has this name.

@@ -40,6 +40,7 @@ func checkNothingSkipped(args []string, read []api.File, planned func() ([]api.C
 	for _, f := range read {
 		_, _ = skipped.add(f.Name) // standard input has no path
 		skipped.prunesRMR = skipped.prunesRMR || rmrCommand.MatchString(f.Content())
+		skipped.prunesSlice = skipped.prunesSlice || sliceCommand.MatchString(f.Content())
 	}
 	for _, arg := range args {
 		if info, err := os.Stat(arg); arg == "-" || err != nil || !info.IsDir() {
@@ -86,6 +87,8 @@ type skippedInput struct {
 	// prunesRMR is set if the applied files have the relay or listeners. Otherwise a skipped file of such commands, such as a
 	// script for floe admin, is in no danger.
 	prunesRMR bool
+	// prunesSlice is the same for the Slice definitions.
+	prunesSlice bool
 }
 
 // visitedPaths is a set of absolute paths without symbolic links.
@@ -124,7 +127,7 @@ func (v skippedInput) search(path string) error {
 		return err
 	}
 	for _, e := range entries {
-		if neverInput.MatchString(e.Name()) {
+		if neverInput.MatchString(e.Name()) || isSliceFile(e.Name()) {
 			continue
 		}
 		if err := v.search(filepath.Join(path, e.Name())); err != nil {
@@ -143,7 +146,7 @@ func (v skippedInput) checkNoCommands(path string) error {
 	defer f.Close()
 	r := textfile.NewReader(f)
 	head, err := io.ReadAll(io.LimitReader(r, searchedBytes))
-	hasOther := otherCommand.Match(head) || v.prunesRMR && rmrCommand.Match(head)
+	hasOther := otherCommand.Match(head) || v.prunesRMR && rmrCommand.Match(head) || v.prunesSlice && sliceCommand.Match(head)
 	if err != nil || !graphCommand.Match(head) && !hasOther {
 		return err
 	}

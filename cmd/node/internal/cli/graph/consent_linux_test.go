@@ -170,3 +170,33 @@ func TestTerminalIsAskedBeforeAGroupsEventsGo(t *testing.T) {
 	clitest.MustRun(t, address, "pub", "orders", "one")
 	decline("group remove orders billing", "1 queued event")
 }
+
+func TestTerminalIsAskedOnlyBeforeSliceBreaksAConversion(t *testing.T) {
+	address, dir := clitest.WithDurableBacklog(t), t.TempDir()
+	env := []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=1m", "XDG_STATE_HOME=" + dir, "TERM=xterm"}
+	begin := func(args ...string) *clitest.PTYProcess { return clitest.StartOnPTY(t, env, "floe-bin", args...) }
+	one := clitest.WriteTemp(t, "A.ice", "interface I { void f(); }")
+	two := clitest.WriteTemp(t, "A.ice", "interface I { void f(); void g(); }")
+
+	begin("slice", "load", one).Expect(`\+ operation ::I::f`)
+	begin("slice", "load", two).Expect(`(?s)\+ operation ::I::g.*to undo`)
+
+	script := clitest.WriteTemp(t, "slice.txt", `slice load "`+one+`"`)
+	for _, args := range [][]string{{"slice", "load", one}, {"slice", "remove"}, {"apply", script}} {
+		s := begin(args...)
+		s.Expect(`(?s)- (slice )?operation ::I::g.*continue\?`)
+		s.Send("n\r")
+		s.Expect("not confirmed")
+	}
+
+	outdated := begin("slice", "remove")
+	outdated.Expect(`continue\?`)
+	begin("slice", "load", one, "--yes").Expect("to undo")
+	outdated.Send("y\r")
+	outdated.Expect("review the diff again")
+
+	agreed := begin("slice", "remove")
+	agreed.Expect(`continue\?`)
+	agreed.Send("y\r")
+	agreed.Expect("to undo")
+}

@@ -21,9 +21,10 @@ func exportCommand() *command.Spec {
 	return &command.Spec{Name: "export", Args: "[DIR]", Max: 1, HasStale: true, Slow: true,
 		Short: "write the configuration as text files for floe apply",
 		Long: `Write the graph, federated clusters, routes, MEIDs, the relay, RMR listeners,
-policies, queue groups and grants as sorted text files, replacing those of an earlier
-export. If one of them holds commands of another kind, nothing is written. The files
-hold no secrets, subscriptions or derived routes. The grants need the role cluster.` + backup.IceStormExportHelp,
+policies, queue groups, Slice definitions and grants as sorted text files, replacing
+those of an earlier export. If one of them holds commands of another kind, nothing is
+written. The files hold no secrets, subscriptions or derived routes. The grants need
+the role cluster.` + backup.IceStormExportHelp,
 		Flags:   backup.AddIceStormExportFlags,
 		Example: "floe export config\nfloe export --icestorm back.export",
 		Run:     runExport}
@@ -68,6 +69,13 @@ func exportFiles(ctx context.Context, s *command.Session, dir string) error {
 	if err != nil {
 		return err
 	}
+	total := len(export.Files)
+	definitions, err := newSliceExport(s, dir, export.Files)
+	if err != nil {
+		return err
+	}
+	export.Files = slices.DeleteFunc(export.Files, func(f api.File) bool { return isSliceFile(f.Name) })
+
 	parts := graphParts(dir)
 	replacements := slices.Clone(export.Files)
 	for _, name := range parts {
@@ -79,6 +87,9 @@ func exportFiles(ctx context.Context, s *command.Session, dir string) error {
 		}
 	}
 
+	if err := definitions.write(); err != nil {
+		return err
+	}
 	for _, f := range export.Files {
 		if err := writeExported(filepath.Join(dir, filepath.Base(f.Name)), f.Content()); err != nil {
 			return err
@@ -97,7 +108,7 @@ func exportFiles(ctx context.Context, s *command.Session, dir string) error {
 		}
 	}
 	s.PrintWarnings(export.Warnings)
-	s.Linef("wrote %s to %s, at index %d", api.Plural(len(export.Files), "file"), dir, export.Index)
+	s.Linef("wrote %s to %s, at index %d", api.Plural(total, "file"), dir, export.Index)
 	return nil
 }
 

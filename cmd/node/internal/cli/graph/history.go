@@ -47,12 +47,12 @@ cluster keeps 10,000 changes or 8 MiB.`,
 			Run:     runHistory},
 		{Name: "revert", HasJSON: true, Slow: true,
 			Short: "revert topics, links and routes to an earlier index",
-			Long: `Revert topics, links, costs, queue groups, loaded routes and MEIDs to an index
-from floe history. The revert is atomic, and is refused if anything changes after the
-difference is shown. A topic that was created since goes with its subscribers, and
-durable backlogs are set aside. A destroyed topic returns with its subscriptions and
-a new id. Other changes since then stay, such as those of policies, access or the
-relay, and the command names them. On a terminal it asks for confirmation.`,
+			Long: `Revert topics, links, costs, queue groups, Slice definitions, loaded routes and MEIDs
+to an index from floe history. The revert is atomic, and is refused if anything changes
+after the difference is shown. A topic that was created since goes with its
+subscribers, and durable backlogs are set aside. A destroyed topic returns with its
+subscriptions and a new id. Other changes since then stay, such as those of policies,
+access or the relay, and the command names them. On a terminal it asks for confirmation.`,
 			Flags: func(f *pflag.FlagSet) {
 				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, 0, math.MaxInt64), "to", "`INDEX` to revert to (required)")
 				f.Bool("diff", false, "only print what would change")
