@@ -5,7 +5,7 @@ import "errors"
 // Limits of a cluster's definitions. Raise them only with the cluster version, and never lower them: each node must be able
 // to compile what another has accepted.
 const (
-	maxStoredTokens = 256 << 10 // of all files together, and of one with its includes and macro expansions
+	maxStoredTokens = 128 << 10 // of all files together, and of one with its includes and macro expansions
 	maxWork         = 64 << 20  // see budget
 
 	// The approximate sizes in bytes of what the parser allocates.

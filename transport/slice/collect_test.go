@@ -120,7 +120,7 @@ interface I { void f(Near n, Lib l, Far r, Sys s, Deep d, Defs h, Ice::Context c
 
 func TestCollectNamesFilesWhereverTheyAreLoadedFrom(t *testing.T) {
 	writeFiles(t, map[string]string{
-		"a/Main.ice": "#include <x/Types.ice>", "a/x/Types.ice": "enum A { a }", "b/Main.ice": "", "b/old.ice/.q\"": "",
+		"a/Main.ice": "#include <x/Types.ice>", "a/x/Types.ice": anOperation, "b/Main.ice": "", "b/old.ice/.q\"": anOperation,
 	})
 	absolute, _ := filepath.Abs("a")
 	for _, c := range []struct{ paths, want []string }{

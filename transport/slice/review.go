@@ -1,6 +1,7 @@
 package slice
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -35,8 +36,14 @@ func Prepare(sent fsm.SetSlice) (*fsm.Slice, error) {
 	reviewing.Lock()
 	defer reviewing.Unlock()
 	files := newTree(stored.File)
-	if _, err := files.compile(stored); err != nil {
+	selection, err := files.compile(stored)
+	if err != nil {
 		return nil, err
+	}
+	hasOperation := func(d *definition) bool { return len(d.operations) > 0 }
+	if !slices.ContainsFunc(selection.all.interfaces, hasOperation) { // as after a failed generator
+		return nil, errors.New("the Slice files define no operation; add the file with the topic's interface, " +
+			"or remove the definitions with floe slice remove")
 	}
 	stored.Files = slices.DeleteFunc(stored.Files, func(f fsm.SliceFile) bool {
 		_, wasRead := files.scanned[f.Name]

@@ -13,6 +13,8 @@ import (
 	"floe/fsm"
 )
 
+const anOperation = "interface I { void f(); }"
+
 func oneFile(text string, choices ...string) fsm.SetSlice {
 	return fsm.SetSlice{Files: []fsm.SliceFile{{Name: "A.ice", Text: text}}, Interfaces: choices}
 }
@@ -37,10 +39,10 @@ func TestNodeReadsNoFileOfItsMachine(t *testing.T) {
 
 func TestPrepareNormalizesAndDropsFilesThatNothingIncludes(t *testing.T) {
 	sent := oneFile("\ufeff#include <Ice\\Identity.ice>\r\n#include \"B.ice\"\r\n")
-	sent.Files = append(sent.Files, fsm.SliceFile{Name: "Unused.ice", Text: "?", Included: true}, fsm.SliceFile{Name: "B.ice", Included: true})
+	sent.Files = append(sent.Files, fsm.SliceFile{Name: "Unused.ice", Text: "?", Included: true}, fsm.SliceFile{Name: "B.ice", Text: anOperation, Included: true})
 	got, err := Prepare(sent)
 	want := &fsm.Slice{Files: []fsm.SliceFile{
-		{Name: "A.ice", Text: "#include <Ice\\Identity.ice>\n#include \"B.ice\"\n"}, {Name: "B.ice", Included: true}}}
+		{Name: "A.ice", Text: "#include <Ice\\Identity.ice>\n#include \"B.ice\"\n"}, {Name: "B.ice", Text: anOperation, Included: true}}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
@@ -49,6 +51,10 @@ func TestPrepareNormalizesAndDropsFilesThatNothingIncludes(t *testing.T) {
 	expectError(t, err, `no interface "J"`)
 	_, err = Prepare(oneFile("interface I {}", "a,b=I"))
 	expectError(t, err, "has a comma")
+	for _, text := range []string{"", "interface I {} class C { int n; }"} {
+		_, err = Prepare(oneFile(text))
+		expectError(t, err, "define no operation")
+	}
 }
 
 func TestCompileAcceptsALargeProject(t *testing.T) {
@@ -75,20 +81,24 @@ func TestCompileBoundsItsAllocationsWhateverMultipliesTheText(t *testing.T) {
 	for name, sent := range map[string]fsm.SetSlice{
 		"tokens":            oneFile(strings.Repeat(";", 1_000_000)),
 		"tokens of several": split,
-		"macros":            oneFile(repeat(19, "#define M%d M%[2]d M%[2]d\n") + "#define M19 ;\nM0"),
-		"includes":          includedBy(999, repeat(20_000, "sequence<int> a%d_%d;")),
-		"skipped lines":     includedBy(999, "#if 0\n"+strings.Repeat("abc ", 200_000)+"\n#endif"),
+		"tokens of macros":  oneFile(repeat(19, "#define M%d M%[2]d M%[2]d\n") + "#define M19 ;\nM0"),
+		"includes":          includedBy(999, repeat(10_000, "sequence<int> a%d_%d;")),
+		"skipped lines":     includedBy(999, "#if 0\n"+strings.Repeat("abc ", 100_000)+"\n#endif"),
 		"long scopes":       oneFile("module " + long + " { enum " + long + " {" + repeat(50_000, "a%d_%d,") + "} }"),
 		"constants":         oneFile(`const string c = "` + strings.Repeat(long, 500) + `"; struct S {` + repeat(20_000, "string a%d_%d=c;") + "}"),
-		"one name":          oneFile("interface I {" + repeat(30_000, "void f(int a%d_%d);") + "}"),
-		"choices":           oneFile("interface I {"+repeat(30_000, "void f%d_%d();")+"}", choices...),
+		"one name":          oneFile("interface I {" + repeat(15_000, "void f(int a%d_%d);") + "}"),
+		"choices":           oneFile("interface I {"+repeat(20_000, "void f%d_%d();")+"}", choices...),
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		_, err := Prepare(sent)
 		runtime.ReadMemStats(&after)
 
-		if err == nil || !strings.Contains(err.Error(), "too complex") && !strings.Contains(err.Error(), "262144 tokens") {
+		want := "too complex"
+		if strings.HasPrefix(name, "tokens") {
+			want = "more than 131072 tokens"
+		}
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %.200v", name, err)
 		}
 		if allocated := (after.TotalAlloc - before.TotalAlloc) >> 20; allocated > 500 {

@@ -14,6 +14,8 @@ import (
 	"floe/transport/http/api"
 )
 
+const anOperation = "interface I { void f(); }"
+
 func loadOf(text string, choices ...string) api.LoadSlice {
 	return api.LoadSlice{Files: []api.File{{Name: "A.ice", Text: text}}, Interfaces: choices}
 }
@@ -99,7 +101,7 @@ func TestGrantHidesSliceAndForbidsItsChange(t *testing.T) {
 	w := withSlice(t)
 	w.addTokens()
 	team := []string{"Authorization", "Bearer team"}
-	w.refusesSlice(t, loadOf(""), api.Forbidden, "", team...)
+	w.refusesSlice(t, loadOf(anOperation), api.Forbidden, "", team...)
 	w.refuses(t, api.ApplyFiles{Files: floehttp.SliceFiles(w.group.View().Slice, "slice/")}, "no script", team...)
 	w.refuses(t, apitest.Files("s", "slice none"), "forbidden", team...)
 	for _, path := range []string{"/v1/slice", "/v1/export", "/v1/history"} {
@@ -116,7 +118,7 @@ func TestClusterWithAnOlderNodeRefusesSliceAndExportsNone(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.Cluster = group })
 	w.group = group
 
-	w.refusesSlice(t, loadOf(""), api.Version, "upgrade floe on n2,")
+	w.refusesSlice(t, loadOf(anOperation), api.Version, "upgrade floe on n2,")
 	w.refuses(t, api.ApplyFiles{Files: withSlice(t).export(t)}, "upgrade floe on n2,")
 	w.ApplyFiles(t, apitest.Pruning(apitest.Files("s", "slice none")))
 	if slices.ContainsFunc(w.export(t), func(f api.File) bool { return f.Name == "slice.txt" }) {
@@ -150,7 +152,7 @@ func TestApplyRemovesSliceOnlyByPruning(t *testing.T) {
 		}
 	}
 
-	older := apitest.Files("slice.txt", "slice load x --interface -x=I", "slice/Old.ice", "interface I {}")
+	older := apitest.Files("slice.txt", "slice load x --interface -x=I", "slice/Old.ice", anOperation)
 	const refusal = "do not name -d d/A.ice, --interface a b.>=I; nothing was changed"
 	if got := w.ApplyFiles(t, apitest.Checking(older)); !strings.Contains(got.Refusal, refusal) || !got.BreaksSlice {
 		t.Errorf("the dry run: %+v", got)
@@ -170,12 +172,12 @@ func TestApplyRemovesSliceOnlyByPruning(t *testing.T) {
 
 func TestPlanOfAnApplyCoversTheTextOfSlice(t *testing.T) {
 	w := newFixture(t)
-	w.loadSlice(t, loadOf("// 1"))
-	planned := w.ApplyFiles(t, apitest.Checking(apitest.Files("s", "slice load A.ice", "slice/A.ice", "// 2")))
+	w.loadSlice(t, loadOf(anOperation+"// 1"))
+	planned := w.ApplyFiles(t, apitest.Checking(apitest.Files("s", "slice load A.ice", "slice/A.ice", anOperation+"// 2")))
 	if !slices.Equal(planned.Added, []string{"slice file A.ice (changed)"}) {
 		t.Errorf("the dry run: %+v", planned)
 	}
-	other := apitest.Files("s", "slice load A.ice", "slice/A.ice", "// 3")
+	other := apitest.Files("s", "slice load A.ice", "slice/A.ice", anOperation+"// 3")
 	other.IfPlan = planned.Plan
 	w.refuses(t, other, "review the diff again")
 
@@ -189,7 +191,7 @@ func TestUndoFileBringsBackSliceUnlessItHasChangedAgain(t *testing.T) {
 	w := withSlice(t)
 	loaded := w.group.View().Slice
 	var done api.SliceChanged
-	_ = json.Unmarshal(w.Send(t, "POST", "/v1/slice", loadOf("// 1"), "Floe-Undo", "ask").Body.Bytes(), &done)
+	_ = json.Unmarshal(w.Send(t, "POST", "/v1/slice", loadOf(anOperation+"// 1"), "Floe-Undo", "ask").Body.Bytes(), &done)
 	undo := apitest.Files("undo", done.Undo)
 
 	w.ApplyFiles(t, undo)
@@ -197,7 +199,7 @@ func TestUndoFileBringsBackSliceUnlessItHasChangedAgain(t *testing.T) {
 		t.Errorf("after the undo: %+v, %+v", w.group.View().Slice, again)
 	}
 
-	w.loadSlice(t, loadOf("// 2"))
+	w.loadSlice(t, loadOf(anOperation+"// 2"))
 	got := w.ApplyFiles(t, undo)
 	if w.group.View().Slice.Equal(loaded) || !slices.Equal(got.Warnings, []string{"not undone: a later change concerns the Slice definitions"}) {
 		t.Errorf("after a later change: %+v", got)
@@ -206,7 +208,7 @@ func TestUndoFileBringsBackSliceUnlessItHasChangedAgain(t *testing.T) {
 
 func TestSliceTooLargeForTheHistoryNeedsAnUndoFileFirst(t *testing.T) {
 	w := newFixture(t)
-	w.loadSlice(t, loadOf(strings.Repeat(" ", 600<<10)))
+	w.loadSlice(t, loadOf(anOperation+strings.Repeat(" ", 600<<10)))
 	loaded := w.group.View().Slice
 
 	offer := w.Send(t, "DELETE", "/v1/slice", nil, "Floe-Undo", "ask")
@@ -241,10 +243,10 @@ func TestPruneMakesWayForSliceAndItsUndoNamesTheReservedTopic(t *testing.T) {
 		fsm.RaiseVersion{Version: fsm.Version12})
 	w := newFixture(t, func(c *floehttp.Config) { c.Cluster = group })
 	w.group = group
-	w.refusesSlice(t, loadOf(""), api.InvalidName, "floe destroy")
+	w.refusesSlice(t, loadOf(anOperation), api.InvalidName, "floe destroy")
 	w.ApplyFiles(t, api.ApplyFiles{Files: w.export(t)})
 
-	done := w.applyWith(t, apitest.Pruning(apitest.Files("s", "create b; slice load A.ice", "slice/A.ice", "")), "Floe-Undo", "ask")
+	done := w.applyWith(t, apitest.Pruning(apitest.Files("s", "create b; slice load A.ice", "slice/A.ice", anOperation)), "Floe-Undo", "ask")
 	undone := w.ApplyFiles(t, apitest.Files("undo", done.Undo))
 	if len(undone.Warnings) != 1 || !strings.Contains(undone.Warnings[0], "$FLOE.JSON.a") || w.group.View().Slice != nil {
 		t.Errorf("the undo: %+v", undone)
