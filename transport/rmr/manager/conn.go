@@ -47,7 +47,6 @@ type conn struct {
 	pending  pendingAcks
 	settled  wake.Signal // a table has been acknowledged
 	closing  *time.Timer // set from a release until a session takes the connection
-	ignored  *ignoredRequest
 }
 
 // connNumbers numbers the connections.
@@ -74,10 +73,11 @@ func (c *conn) setOwner(d *driver) {
 	c.closing = nil
 }
 
-func (c *conn) isOwned() bool {
+// wasTaken reports whether a session has, or has had, the connection.
+func (c *conn) wasTaken() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.owner != nil
+	return c.hadOwner
 }
 
 // read handles messages until the connection closes. It must never block on anything but the socket. Otherwise the

@@ -53,6 +53,7 @@ type Manager struct {
 	counters      counters
 	standby       standbyState
 	undeployed    sync.Map // the fsm.AppRef of each app whose process has outlived its entry in the RIC inventory
+	ignored       sync.Map // the ignoredRequest of each *conn that has one
 
 	leased      atomic.Bool // this node is one of the leaseholders
 	leaseWake   wake.Signal // wakes keepLease
@@ -310,6 +311,7 @@ func (m *Manager) addConn(c *conn) bool {
 
 func (m *Manager) removeConn(c *conn) {
 	c.close()
+	m.ignored.Delete(c)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, ok := m.conns[c]; ok && c.accepted {

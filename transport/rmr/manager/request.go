@@ -64,8 +64,8 @@ func (m *Manager) handleRequest(c *conn, frame []byte, msg *proto.Message) error
 	case m.cfg.KnownOnly && !isKnown(v, name, control):
 		m.logIgnored(name, repeated)
 		return nil
-	case !c.isOwned() && m.mustRegister(v, name, control): // the reader of a session's connection must not wait
-		c.noteIgnored(name, control)
+	case !c.wasTaken() && m.mustRegister(v, name, control): // the reader of a session's connection must not wait
+		m.ignore(name, tableRequest{c, control})
 		m.logIgnored(name, repeated)
 		return nil
 	}

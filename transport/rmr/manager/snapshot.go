@@ -85,6 +85,9 @@ func (m *Manager) follow(ctx context.Context) {
 			m.resendAfterReturn(v, last.Distribution.Out)
 		}
 		m.noteUndeployed(last, v)
+		for r := range m.ignoredRequests {
+			m.serveIfKnown(v, r)
+		}
 		last, old = v, snap
 		rest := idleWait
 		cached := m.cache.sweep(snap, began)

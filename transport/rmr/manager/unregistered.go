@@ -2,7 +2,6 @@ package manager
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -50,46 +49,54 @@ func (m *Manager) mustRegister(v *fsm.View, name string, control []string) bool 
 
 // ignoredRequest is the latest request on a connection, if mustRegister has refused it.
 type ignoredRequest struct {
-	name    string
-	control []string
-	at      time.Time
+	tableRequest
+	name string
+	at   time.Time
 	// until is when the next request is overdue. The app has then got a table in another way, such as by a dial of its
 	// Service, and keeps the connection open all the same.
 	until time.Time
 }
 
-func (c *conn) noteIgnored(name string, control []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
+// ignore keeps a request until its app is known, or its connection closes.
+func (m *Manager) ignore(name string, r tableRequest) {
 	now := time.Now()
 	interval := requestInterval
-	if c.ignored != nil {
-		interval = max(interval, now.Sub(c.ignored.at))
+	if previous, found := m.ignored.Load(r.conn); found {
+		interval = max(interval, now.Sub(previous.(ignoredRequest).at))
 	}
-	c.ignored = &ignoredRequest{name: name, control: control, at: now, until: now.Add(2 * interval)}
+
+	kept := ignoredRequest{tableRequest: r, name: name, at: now, until: now.Add(2 * interval)}
+	m.ignored.Store(r.conn, kept)
+	m.serveIfKnown(m.cfg.Cluster.View(), kept) // the state may have changed during the lookup
 }
 
-// waitingRequest returns the request of an app that is still being ignored, or nil.
-func (c *conn) waitingRequest() *ignoredRequest {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.ignored == nil || c.hadOwner || time.Now().After(c.ignored.until) {
-		return nil
+// ignoredRequests yields the kept requests, and drops those whose connections a session has taken.
+func (m *Manager) ignoredRequests(yield func(ignoredRequest) bool) {
+	for _, kept := range m.ignored.Range {
+		r := kept.(ignoredRequest)
+		if r.conn.wasTaken() {
+			m.ignored.Delete(r.conn)
+		} else if !yield(r) {
+			return
+		}
 	}
-	return c.ignored
+}
+
+// serveIfKnown passes an ignored request to its session once the app is known. It must not wait for the next request. A
+// known app is also dialed, and would then stop requesting; it would lose that listen-only record to any replica's request.
+//
+// A session keeps only the latest of several replicas' requests, so this must be repeated at each change of the state.
+func (m *Manager) serveIfKnown(v *fsm.View, r ignoredRequest) {
+	if isKnown(v, r.name, r.control) {
+		m.post(m.sessionName(r.name, r.control), &r.tableRequest)
+	}
 }
 
 // reportIgnored adds a warning that names the apps whose requests this node ignores.
 func (m *Manager) reportIgnored(v *fsm.View, all *finding.List) {
-	m.mu.Lock()
-	conns := slices.Collect(maps.Keys(m.conns))
-	m.mu.Unlock()
-
 	var ignored []string
-	for _, c := range conns {
-		r := c.waitingRequest()
-		if r != nil && len(r.control) > 0 && !isKnown(v, r.name, r.control) {
+	for r := range m.ignoredRequests {
+		if time.Now().Before(r.until) && len(r.control) > 0 && !isKnown(v, r.name, r.control) {
 			// The last address has the app's name, which outlasts a pod's IP address.
 			ignored = append(ignored, withListenerCommand(r.name, r.control[len(r.control)-1]))
 		}

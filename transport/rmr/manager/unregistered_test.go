@@ -158,3 +158,49 @@ func TestIgnoredAppIsNamedOnlyWhileItKeepsRequesting(t *testing.T) {
 		})
 	}
 }
+
+// A registration lets floe dial the Service. The replica that it reaches there would not request again.
+func TestAllIgnoredReplicasGetRecordsOnceTheirXAppRegisters(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, m := serveRoutes(t, withRICFlag, resolving(xAppService, "10.0.0.1"))
+		seldom := func(c *rmrapp.Config) { c.Every = 7 * time.Second }
+		replicas := []*rmrapp.App{
+			startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"), seldom),
+			startServed(t, m.address, onHost(t, xAppService, "10.0.0.2"), seldom),
+			startServed(t, m.address, onHost(t, xAppService, "10.0.0.3"), seldom),
+		}
+		g.must(t, addE2T(xAppService+":4560"))
+		time.Sleep(time.Minute)
+
+		g.load(t, "mse|100|-1|b:1")
+		time.Sleep(time.Second)
+		for _, a := range replicas {
+			wantRoute(t, a, "b:1")
+		}
+		noFaults(t, replicas...)
+	})
+}
+
+func TestIgnoredAppIsNoLongerNamedOnceItHasEnded(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, m := serveRoutes(t, withRICFlag)
+		end(startServed(t, m.address, onHost(t, xAppService, "10.0.0.1")))
+		wantWarning(t, m, "")
+	})
+}
+
+func TestAppThatBecomesKnownDuringItsLookupIsServedWithoutAnotherRequest(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, m := serveRoutes(t, withRICFlag, func(c *Config) {
+			c.Resolve = func(ctx context.Context, _ string) ([]netip.Addr, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+		})
+		a := start(t, m.address, onHost(t, "pod-qp", "10.0.0.1"), func(c *rmrapp.Config) { c.Every = time.Hour })
+		time.Sleep(time.Second)
+		g.must(t, addE2T("pod-qp:4560"))
+		time.Sleep(2500 * time.Millisecond)
+		wantRoute(t, a, "a:1")
+	})
+}
