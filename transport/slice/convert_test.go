@@ -289,7 +289,7 @@ func FuzzDecode(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, operation string, data []byte) {
 		encaps := proto.EndEncapsulation(append([]byte{0, 0, 0, 0, 1}, data...), 0)
-		checkDecoding(t, defs, operation, encaps)
+		shown := checkDecoding(t, defs, operation, encaps)
 
 		args, err := defs.AppendJSON(nil, operation, encaps, maxOutput)
 		if err != nil {
@@ -297,6 +297,14 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		checkNodeRoundTrip(t, defs, operation, args)
+
+		if shown == nil || bytes.Contains(shown, []byte("::Q")) { // a built-in operation, or a class with defaults
+			return
+		}
+		encoded, err := defs.Encode(operation, shown)
+		if again := checkDecoding(t, defs, operation, encoded); !bytes.Equal(again, shown) {
+			t.Fatalf("%s became %s: %v", shown, again, err)
+		}
 	})
 }
 
