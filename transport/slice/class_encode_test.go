@@ -54,3 +54,34 @@ func TestEncoderFillsInOptionalDefaultsAndModules(t *testing.T) {
 	_, err := defs.Encode("f", []byte(`{"b":{"@type":"Twin"}}`))
 	expectError(t, err, "::M::N::Twin or ::M::Twin")
 }
+
+func TestTableListsASharedInstanceOnce(t *testing.T) {
+	got, err := mustParse(t, classTypes).Encode("f", []byte(`{"a":{"@type":"D","i":1,"left":{"@id":1,"i":2},"right":{"@ref":1}},"b":null}`))
+	if want := encapsulate("01 19 033a3a44 06000000 01 01  01 01 31 033a3a42 05000000 02  32 02 05000000 01  00"); string(got) != string(want) {
+		t.Errorf("got %x, want %x: %v", got, want, err)
+	}
+}
+
+func TestInstancesSideBySideDoNotAddToTheDepth(t *testing.T) {
+	defs := mustParse(t, `class C { C inner; } sequence<C> All; interface I { void f(All all); }`)
+	mustEncode(t, defs, "f", `{"all":[`+joined(2*maxDepth, `{"inner":{"inner":null}}`)+`]}`)
+}
+
+func TestEncoderFindsAClassInAnotherFile(t *testing.T) {
+	writeFiles(t, map[string]string{
+		"Use.ice":   "module M { class C; class Twice; interface I { void f(C c); void g(Twice t); } }",
+		"One.ice":   "module M { class C(1) { byte b; } class Twice {} } module N { module M { class C {} } }",
+		"Other.ice": "module M { class C(1) { byte b; } class Twice { byte b; } }",
+	})
+	defs := mustLoad(t, ".")
+	for _, instance := range []string{`{"b":7}`, `{"@type":"::M::C","b":7}`, `{"@type":"M::C","b":7}`} {
+		if got := mustEncode(t, defs, "f", `{"c":`+instance+`}`); string(got) != string(encapsulate("01 33 01 05000000 07")) {
+			t.Errorf("%s: got %x", instance, got)
+		}
+	}
+
+	_, err := defs.Encode("f", []byte(`{"c":{"@type":"C"}}`))
+	expectError(t, err, "write ::M::C or ::N::M::C")
+	_, err = defs.Encode("g", []byte(`{"t":{}}`))
+	expectError(t, err, "t: the class ::M::Twice is ambiguous")
+}

@@ -20,6 +20,8 @@ interface I { void set(int n); void flag(bool b); void say(string s); void pick(
 class Q(4) : N { optional(40) long big = 9007199254740993; optional(1) N other; optional(2) E e = b; Ps ps; }
 sequence<Value> Values; dictionary<long, long> Longs; dictionary<P, E> Pairs; dictionary<E, bool> ByEnum;
 dictionary<bool, double> ByBool; dictionary<string, N> Nodes;
+sequence<short> Shorts; sequence<double> Doubles; dictionary<string, Names> Nested; dictionary<float, bool> ByFloat;
+interface K { void numbers(Shorts a, Doubles b, ByFloat c); void nested(Nested d); }
 interface J { idempotent void stamp(long n); void longs(Longs d); void pairs(Pairs d); void keys(ByEnum e, ByBool b);
 	void graph(Values all, optional(2) Nodes named, optional(1) string s); }`
 
@@ -56,6 +58,11 @@ var decodable = [][3]string{
 	{"node", "01 07 04 00 0f 02 14 00 f3 28 0100000000000000 ff 20 01 23 01 02",
 		`node(n={@type="::Q", @id=1, next={@type="::N", next={@ref=1}}, big=1, other={@ref=1}, e=a, ps=[]})`},
 	{"graph", "02 01 23 03 02  0d 0173  16 06000000 01 00 01 23 01 00", `graph(all=[{@type="::O", @id=1}, {@ref=1}], named={"": {@type="::N", next=null}}, s="s")`},
+	{"any", "01 19 0158 05000000 01 01 01 23 01 02  33 01 05000000 00", `any(v={@type="::N", @id=1, @sliced=["X"], next=null})`},
+	{"node", "01 3b 01 05000000 01 01  01 23 01 01 23 01 00", `node(n={@type="::N", next={@type="::N", next={@type="::N", next=null}}})`},
+	{"node", "01 03 02  21 00 00", `node(n={@type="::M", next=null})`},
+	{"numbers", "02 0100 0200  02 8dedb5a0f7c6b03e 00003426f56b0c43  01 0000003f 01", "numbers(a=[1, 2], b=[0.000001, 1e+15], c=[{key=0.5, value=true}])"},
+	{"nested", "02 0161 01 0161 01  0162 01 0161 02", `nested(d={"a": {"a": 1}, "b": {"a": 2}})`},
 	{"stamp", "0000000000000080", "stamp(n=-9223372036854775808)"},
 	{"longs", "01 0100000000000000 0200000000000000", "longs(d={1: 2})"},
 	{"pairs", "01 0100 0000804b 02", "pairs(d=[{key={x=1, y=16777216}, value=b}])"},
@@ -98,6 +105,17 @@ func TestDecoderNeverGuesses(t *testing.T) {
 		{"node", "01 31 00 04000000", `the class "" is not defined`},
 		{"node", "01 23 09", `the class "9" is not defined`},
 		{"any", "01 19 0158 05000000 01 01 01 23 01 02  33 03 04000000", `the class "X" is not defined`},
+		{"map", "03 0100 0200 0100", "entry 2 repeats a key"},
+		{"map", "02 0100 0201ff", "d[1]: the text is not UTF-8"},
+		{"nested", "02 0000 01ff00", "d[1]: the text is not UTF-8"},
+		{"nested", "02 0161 01 0162 01  0161 00", "d: entry 1 repeats a key"},
+		{"maybeNode", "0f 00 0f 00", "data follows"},
+		{"graph", "00 f5", "data follows"},
+		{"pick", "", "data ends too early"},
+		{"node", "01 23", "data ends too early"},
+		{"node", "01 33 01 06000000 00", "n: data ends too early"},
+		{"node", "01 3b 01 05000000 01 02 02 01 3b 01 05000000 02 01 02", "instance that does not exist"},
+		{"graph", "00 16 0b000000 02 00 01 23 03 0161 01 23 01 00", "::O does not derive from ::N"},
 		{"ice_ping", "", "no operation"},
 		{"maybe", "0a 00000000", "has another type"},
 		{"maybe", "0d 05 0100 00000000", "has another length"},
@@ -165,6 +183,9 @@ var unencodable = [][3]string{
 	{"names", `{"d":{"\ud83d":1}}`, "d: the text has the unpaired surrogate"},
 	{"names", `{"d":{"b":1,"a":1,"\u0061":1,"b":1}}`, `d: "a" is given twice`},
 	{"names", `{"d":{"a":1,"":true}}`, "d[1]: expected an integer"},
+	{"names", `{"d":["a",1]}`, "d: expected an object, found an array"},
+	{"names", `{"d":{"a":1,"b":1,"a":1}}`, `d: "a" is given twice`},
+	{"node", `{"n":{"@typ":"N"}}`, `unknown name "@typ"`},
 	{"keys", `{"e":{},"b":{"yes":1}}`, "b: expected true or false"},
 	{"keys", `{"e":{},"b":{"true":"1"}}`, "b.true: expected a number"},
 	{"pairs", `{"d":[{"key":{"x":1,"y":1},"value":0}]}`, "d[0].value: expected one of a, b"},
@@ -212,6 +233,8 @@ func TestEncoderAcceptsOtherSpellings(t *testing.T) {
 	for _, c := range [][3]string{{"blob", `{"b":[0,255]}`, "02 00ff"}, {"maybe", `{"p":null}`, ""}, {"maybe", " \r\n\t", ""},
 		{"set", `{"n":1.0}`, "01000000"}, {"set", ` { "n" : -1e3 } `, "18fcffff"}, {"set", `{"n":-0.0}`, "00000000"},
 		{"stamp", `{"n":"9007199254740993"}`, "0100000000002000"}, {"stamp", `{"n":9007199254740993}`, "0100000000002000"},
+		{"node", `{"n":{"@type":"Q","ps":[],"e":"a","next":null}}`, "01 17 04 12000000 00 14 00 f3 28 0100000000002000 ff  33 01 05000000 00"},
+		{"call", `{"p":"a:tcp -h \"'b'\" -t 1"}`, "0161 00 00 00 00 0100 0101 01 0100 13000000 0101 03276227 00000000 01000000 00"},
 		{"say", `{"s":"\ud83d\ude00\ufffd\/ü"}`, "0a f09f9880 efbfbd 2f c3bc"},
 		{"node", `{"n":{"next":null}}`, "01 33 01 05000000 00"},
 		{"node", `{"n":{"@sliced":["X"],"next":null}}`, "01 33 01 05000000 00"},

@@ -37,6 +37,7 @@ var nodeEvents = []struct{ operation, args string }{
 	{"node", `{"n":{"@type":"::Q","next":null,"big":null,"e":null,"ps":[]}}`},
 	{"node", `{"n":{"@type":"::Q","@id":1,"next":{"@type":"::N","@id":2,"next":{"@ref":1}},"big":"5","other":{"@ref":2},"e":"a","ps":[]}}`},
 	{"graph", `{"all":[null,{"@type":"::Ice::Object"}],"named":{"@id":{"@type":"::M","@id":1,"next":null},"@ref":{"@ref":1}},"s":""}`},
+	{"nested", `{"d":{"a":{"a":1,"b":2},"b":{"b":3}}}`},
 	{"ice_isA", `{"id":"::I"}`},
 	{"ice_ping", `{}`},
 }
@@ -133,6 +134,10 @@ func TestModeComesFromTheSliceOrIsBuiltIn(t *testing.T) {
 
 	_, _, err = defs.AppendEncapsulation(nil, "ice_other", nil, 100)
 	expectError(t, err, `no operation "ice_other"`)
+	_, err = defs.AppendJSON(nil, "set", encapsulate("03000000"), 100)
+	expectError(t, err, `no operation "set"`)
+	_, err = defs.AppendJSON(nil, "ice_ping", encapsulate("00"), 100)
+	expectError(t, err, "does not match ::Ice::Object::ice_ping")
 	_, _, err = mustParse(t, "interface A { void f(); } interface B { idempotent void f(); }").AppendEncapsulation(nil, "f", nil, 100)
 	expectError(t, err, "is ambiguous")
 
@@ -205,6 +210,14 @@ func TestValuesMayBeNestedUpToTheLimit(t *testing.T) {
 	}
 	_, _, err := defs.AppendEncapsulation(nil, "node", []byte(chain(maxDepth)), maxOutput)
 	expectError(t, err, "n: values are nested more than 400 deep")
+}
+
+// No instance is deep in the JSON, but the last one is encoded first, and contains all the others.
+func TestSharedInstancesAreNotEncodedDeeperThanTheLimit(t *testing.T) {
+	defs := mustParse(t, `class N { N next; } sequence<N> All; interface I { void f(N last, All all); }`)
+	links := repeat(maxDepth, `,{"@id":%[2]d,"next":{"@ref":%[1]d}}`)
+	_, err := defs.Encode("f", fmt.Appendf(nil, `{"all":[{"@id":0,"next":null}%s],"last":{"@ref":%d}}`, links, maxDepth))
+	expectError(t, err, "values are nested more than 400 deep")
 }
 
 // Each instance is encoded at the top, in the optional value with the lower tag, but shown within the next one.

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"math/big"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"unicode/utf8"
 )
@@ -13,7 +15,7 @@ func FuzzIndexAgreesWithEncodingJSON(f *testing.F) {
 	for _, seed := range []string{
 		`{"a":[1,-2.5e+3,0E-1,true,false,null,{},[],[[{"b":"ü\u00fC\n\/"}]]], "" : { "c" : [ ] } }`, " 0\t\r\n", "[0,0,0]", "[[[[]]]]",
 		"", "[", "[[[[[[", "]", "[]]", "[}", "{]", "[1,]", "[,1]", "[1 2]", "[1:2]", `{"a"}`, `{"a":}`, `{"a":1,}`, `{a:1}`, `{1":1}`, `{"a",1}`, `{"a`,
-		"01", "-", "-a", "1.", "1.e1", ".1", "1e", "1e+", "+1", "tru", "nul", "falsy", "1 1", "\x00", "\v1", "[/]", "[9:]",
+		"01", "-", "-a", "1.", "1.e1", ".1", "1e", "1e+", "+1", "tru", "true", "null", "nul", "falsy", "1 1", "\x00", "\v1", "[/]", "[9:]",
 		`"`, `"\`, `"\x"`, `"\u12"`, `"\u12g4"`, `"\u+123"`, `"\x1234"`, "\"\n\"", "\"\x1f\"", "\" \x7f\xff\"",
 	} {
 		f.Add([]byte(seed))
@@ -22,7 +24,7 @@ func FuzzIndexAgreesWithEncodingJSON(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		const depthOfEncodingJSON = 10_000
 		var doc document
-		valid := doc.index(text)
+		valid := doc.index(slices.Clip(text))
 		if valid != json.Valid(text) && len(text) < depthOfEncodingJSON {
 			t.Fatalf("index returns %t for %q", valid, text)
 		}
@@ -98,7 +100,7 @@ func FuzzParseIntegerIsExact(f *testing.F) {
 		n, plain, ok := parseInteger([]byte(text))
 		parts := syntax.FindStringSubmatch(text)
 		if parts == nil {
-			if ok && plain { // a caller admits nothing else that is not JSON
+			if ok && !strings.HasPrefix(strings.TrimLeft(text, "+-"), ".") { // Slice has numbers such as .5
 				t.Fatalf("%q is taken for %d", text, n)
 			}
 			return

@@ -117,6 +117,18 @@ func TestLimitEndsAConversionBeforeItAllocatesMuch(t *testing.T) {
 	}
 }
 
+// Each use of a long type id takes six bytes of the event.
+func TestLimitEndsAListOfUnknownClasses(t *testing.T) {
+	const most = 1 << 20
+	name := "ff 00000100" + strings.Repeat("61", 1<<16)
+	encaps := encapsulate("01 01 11" + name + "04000000" + strings.Repeat("12 01 04000000", 500_000) + "33 01 04000000")
+	defs := mustParse(t, largeTypes)
+	var err error
+	if used := allocated(func() { _, err = defs.ShortText("empties", encaps, 100) }); used > most || err != nil {
+		t.Errorf("allocated %d bytes, want at most %d: %v", used, most, err)
+	}
+}
+
 func TestSmallEventIsConvertedWithoutAllocating(t *testing.T) {
 	defs := mustParse(t, weatherTypes)
 	operation, args := []byte("report"), []byte(reportArgs)

@@ -145,14 +145,6 @@ func (p *printer) checkSize() {
 	}
 }
 
-// checkDepth fails if a value that many levels down would be too deep. The decoder's check does not cover this, because
-// a shared instance is not always shown where it is encoded.
-func (p *printer) checkDepth(levels int) {
-	if p.depth+levels > maxDepth {
-		p.fail(errTooDeep)
-	}
-}
-
 func (p *printer) fail(err error) {
 	var at path
 	if p.parameter != "" {
@@ -226,8 +218,10 @@ func (p *printer) label(m *member, first bool) {
 }
 
 func (p *printer) value(t *definition) {
-	p.checkDepth(1)
 	p.depth++
+	if p.depth > maxDepth { // despite the decoder's check, because a shared instance may be shown where it is not encoded
+		p.fail(errTooDeep)
+	}
 
 	in := &p.d.in
 	switch t.kind {
@@ -395,7 +389,6 @@ func (p *printer) instance(v *instance) {
 		p.write("null")
 		return
 	}
-	p.checkDepth(1)
 	if v.printed {
 		p.either(`{"@ref":`, "{@ref=")
 		p.out = strconv.AppendInt(p.out, int64(v.id), 10)
@@ -431,7 +424,6 @@ func (p *printer) instance(v *instance) {
 
 // unknownSlices lists the classes whose members cannot be shown, and leaves the decoder after their slices.
 func (p *printer) unknownSlices(v *instance) {
-	p.checkDepth(2)
 	p.either(`,"@sliced":[`, ", @sliced=[")
 
 	d := &p.d
