@@ -40,6 +40,8 @@ type Config struct {
 	// Member reports whether this node belongs to a cluster; nil means always. A non-member refuses requests, because
 	// its table is no longer updated. An app that got the stale table would never request another.
 	Member func() bool
+	// AwaitStart waits until this node accepts RMR messages, and reports false if its start is aborted; nil means at once.
+	AwaitStart func(ctx context.Context) bool
 	// Presence discards what this node observed before a cut or a pause. It may be nil.
 	Presence *presence.Watch
 	// Lease is how long a node may push unsolicited tables after it last renewed its lease: 1 s if zero, at least 500
@@ -115,6 +117,9 @@ func (c Config) withDefaults() Config {
 	c.Late = cmp.Or(c.Late, 3*time.Second)
 	if c.Member == nil {
 		c.Member = func() bool { return true }
+	}
+	if c.AwaitStart == nil {
+		c.AwaitStart = func(context.Context) bool { return true }
 	}
 	if c.Dial == nil {
 		c.Dial = new(resolve.Dialer).DialContext

@@ -104,6 +104,11 @@ func (m *Manager) keepLease(ctx context.Context) {
 			wake.After(ctx, idleWait, m.leaseWake)
 			continue
 		}
+		// A renewal puts the node back into the tables. A stop during its start would then refuse the senders.
+		if m.cfg.Cluster.View().Distribution.IsOut(m.node) && !m.cfg.AwaitStart(ctx) {
+			return
+		}
+
 		requestedAt := time.Now()
 		changed := m.cfg.Cluster.LeaderChanged()
 		interval := m.leaseFrom(m.cfg.Cluster.LeaderID()) / 4

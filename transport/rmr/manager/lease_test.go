@@ -11,6 +11,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 )
@@ -136,4 +137,39 @@ func TestRenewalWhileASessionReadsItsInputsLeavesItCovered(t *testing.T) {
 	if in := newDriver(m, "a:1").inputs(); !in.covered {
 		t.Errorf("the lease %+v does not cover the view at index %d", m.lease.state(), in.view.Index)
 	}
+}
+
+func TestNodeThatIsOutReturnsToTheTablesOnlyOnceItHasStarted(t *testing.T) {
+	for name, completes := range map[string]bool{"its start completes": true, "its start is aborted": false} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g := newFakeNode(t)
+			g.load(t, "mse|100|-1|topic:A")
+			g.must(t, fsm.SetServing{Out: []string{"n1"}})
+			const startTime = 10 * time.Second
+			startEnd := time.Now().Add(startTime)
+			serve(t, g, func(c *Config) {
+				c.Lease = time.Second
+				c.AwaitStart = func(context.Context) bool {
+					time.Sleep(time.Until(startEnd))
+					return completes
+				}
+			})
+
+			time.Sleep(startTime - time.Second)
+			if !g.View().Distribution.IsOut("n1") {
+				t.Error("the node is back during its start")
+			}
+			time.Sleep(2 * time.Second)
+			if isBack := !g.View().Distribution.IsOut("n1"); isBack != completes {
+				t.Errorf("the node is back: %v", isBack)
+			}
+		})
+	}
+}
+
+func TestStartingNodeThatIsNotOutKeepsItsLease(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, m := serveRoutes(t, func(c *Config) { c.AwaitStart = func(context.Context) bool { return false } })
+		eventually(t, "a lease", m.lease.valid)
+	})
 }

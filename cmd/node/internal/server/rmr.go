@@ -62,7 +62,8 @@ func (n *Node) makeRMR() error {
 		Cluster: batched, Lease: timing.Election * 2, Standby: n.options.RTGStandby, Complete: n.options.RTGComplete,
 		Member: func() bool { return n.standing.Now().Decide(standing.Routing) != standing.Refuse },
 		Chunk:  n.options.chunk(), Expire: n.options.AppExpire, KnownOnly: n.options.RTGKnownOnly, RIC: n.options.NBIConfig != "",
-		Presence: n.presence, Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
+		AwaitStart: func(ctx context.Context) bool { return n.standing.awaitStart(ctx) == stageStarted },
+		Presence:   n.presence, Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
 		Connections: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress, Observer: n.prober.Observer(),
 	})
 	n.files.routes = &filesync.Routes{
