@@ -135,6 +135,16 @@ func TestHistoryKeepsOnlyTheEarlierTextOfChangedSliceFiles(t *testing.T) {
 	}
 }
 
+func TestHistoryOmitsSliceChoicesThatDoNotFit(t *testing.T) {
+	n := nodeAt(fsm.Version12)
+	op := sliceOf("A.ice", "")
+	op.Interfaces = []string{strings.Repeat("I", 600<<10)}
+	n.mustAll(t, op)
+	if c := n.last(); !c.Cut || len(c.Slice.Interfaces) > 0 {
+		t.Errorf("cut: %t, with %d choices", c.Cut, len(c.Slice.Interfaces))
+	}
+}
+
 func TestHistoryEvictsLoadsOfSliceByTheirSize(t *testing.T) {
 	n := nodeAt(fsm.Version12)
 	for i := range 40 {

@@ -76,9 +76,9 @@ func (c *collection) add(file *source, proposed string) {
 		switch {
 		case n == 1:
 			name = portableName(filepath.Base(filepath.Dir(file.id)) + "/" + base)
-		case len(base) < 200:
+		case n <= fsm.MaxSliceFiles:
 			name = fmt.Sprintf("%d/%s", n, base)
-		default:
+		default: // the base name is too long, or has only dots
 			name = fmt.Sprintf("%d.ice", n)
 		}
 	}

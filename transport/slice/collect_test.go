@@ -138,6 +138,25 @@ func TestCollectNamesFilesWhereverTheyAreLoadedFrom(t *testing.T) {
 	}
 }
 
+func TestCollectChangesOnlyTheIncludesThatNeedIt(t *testing.T) {
+	long := strings.Repeat("x", 252)
+	files := map[string]string{
+		"Main.ice":      "#include <sub\\Outer.ice>\n#define NAME <" + long + ">\n#include <" + long + ">\n" + anOperation,
+		"sub/Outer.ice": "#include <Inner.ice>", "sub/Inner.ice": "", long: "",
+	}
+	writeFiles(t, files)
+
+	want := &fsm.Slice{Files: []fsm.SliceFile{
+		{Name: "1001.ice", Included: true},
+		{Name: "Main.ice", Text: strings.Replace(files["Main.ice"], "#include <"+long+">", `#include "1001.ice"`, 1)},
+		{Name: "sub/Inner.ice", Included: true},
+		{Name: "sub/Outer.ice", Text: files["sub/Outer.ice"], Included: true},
+	}}
+	if diff := cmp.Diff(want, mustCollect(t, "Main.ice")); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 func TestCollectReadsFilesAsEditorsSaveThem(t *testing.T) {
 	const clean = "// caf\ufffd\n[\"a\ufffd\"] interface I { void f(); }\n"
 	utf16 := []byte{0xff, 0xfe}
@@ -159,7 +178,7 @@ func TestCollectReadsFilesAsEditorsSaveThem(t *testing.T) {
 func TestCollectRefusesWhatItCannotStoreUnchanged(t *testing.T) {
 	writeFiles(t, map[string]string{
 		"Outer.ice": "", "root/Up.ice": `#include "../Outer.ice"`, "root/Split.ice": "#include \"../Outer\\\n.ice\"",
-		"root/Value.ice": "#if 0\nconst string unit = \"\xb0C\";\n#endif", "root/Large.ice": strings.Repeat(" ", fsm.MaxSliceBytes),
+		"root/Value.ice": "#if 0\n[\"a\"] const string unit = \"\xb0C\";\n#endif", "root/Large.ice": strings.Repeat(" ", fsm.MaxSliceBytes),
 	})
 	for path, want := range map[string]string{
 		"root/Split.ice": "Split.ice:1: write this #include on one line", "root/Value.ice": "Value.ice:2: a string is not UTF-8",

@@ -143,6 +143,14 @@ func TestCompareNamesWhatChangesAndWhetherThatBreaksAConversion(t *testing.T) {
 	}
 }
 
+func TestCompareIgnoresAnEarlierAmbiguity(t *testing.T) {
+	const text = "interface I { void f(); } interface J { void f(int n); }"
+	before, after := fsm.Slice(oneFile(text)), fsm.Slice(oneFile(text+"// a comment"))
+	if got := Compare(&before, &after); got.Ambiguous != nil || got.Breaks {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestCompareWithNoDefinitions(t *testing.T) {
 	loaded := fsm.Slice(oneFile("interface I { void f(); }", "I"))
 	all := []string{"file A.ice", "interface I", "operation ::I::f()"}

@@ -79,6 +79,18 @@ func TestSliceLoadPlansAppliesAndRepeats(t *testing.T) {
 	}
 }
 
+func TestSliceLoadWarnsOfAmbiguousOperationsAndAFirstNeedsNoUndo(t *testing.T) {
+	w := newFixture(t)
+	if body := w.Send(t, "GET", "/v1/slice", nil).Body.String(); body != `{"files":[],"interfaces":[],"operations":[]}`+"\n" {
+		t.Errorf("without definitions: %s", body)
+	}
+
+	body := w.Send(t, "POST", "/v1/slice", loadOf(anOperation+"interface J { void f(int n); }"), "Floe-Undo", "ask").Body.String()
+	if !strings.Contains(body, "cannot be converted: f; choose with --interface") || strings.Contains(body, "undo") || strings.Contains(body, "null") {
+		t.Errorf("the load: %s", body)
+	}
+}
+
 func TestInvalidSliceChangesNothing(t *testing.T) {
 	w := withSlice(t)
 	w.refusesSlice(t, loadOf("\ninterface I { void f(T t); }"), api.BadRequest, "A.ice:2: T is not defined")
@@ -87,6 +99,9 @@ func TestInvalidSliceChangesNothing(t *testing.T) {
 	w.refuses(t, apitest.Files("s", "create new; slice load x", "slice/A.ice", "?"), "A.ice:1: expected a definition")
 	w.refuses(t, apitest.Files("s", "slice load x"), "line 1: the request has no Slice file")
 	w.refuses(t, apitest.Files("s", "slice load"), "needs a path")
+	w.refuses(t, apitest.Files("s", "slice"), "expected slice load")
+	w.refuses(t, apitest.Files("s", strings.Repeat("slice load --interface I\n", 1001)), "line 1001: the files have more than")
+	w.refuses(t, apitest.Files("slice/graph.txt", "destroy a"), "not allowed in a graph script")
 	w.refuses(t, apitest.Files("s", "slice remove"), "expected slice load")
 	w.refuses(t, apitest.Files("slice/A.ice", "interface I {}"), "a Slice file is no script")
 	w.refuses(t, apitest.Files("A.ice", "interface I {}"), "a Slice file is no script")
