@@ -62,11 +62,14 @@ var fixtures = map[string]fixture{
 	// The benchmarks take an hour, and a failure run can take longer, so these pages only list what would run.
 	"docs/reference/benchmarks.md": {replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list", "scripts/bench links", "scripts/bench links --list"}},
 	"README.md": {
-		first:   "export FLOE_NATS=127.0.0.1:4222", // scripts/run would choose that address, which is not this run's
-		replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan", "go run docs/", "go -C '" + absoluteRoot() + "' run docs/"},
+		first: "export FLOE_NATS=127.0.0.1:4222", // scripts/run would choose that address, which is not this run's
+		replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan", "go run docs/", "go -C '" + absoluteRoot() + "' run docs/",
+			"load docs/", "load '" + absoluteRoot() + "'/docs/"},
 		before: map[string]string{
-			"./floe dev":         "until grep -q 'gnb1.*hello' .output?*; do sleep 0.1; done\nfloe status --check\nunset FLOE_NATS",
-			"scripts/jepsen run": "until floe status | grep -x 'status *healthy'; do sleep 0.1; done",
+			"./floe pub A --args": "until grep -q '\"subscribed' .output?*; do sleep 0.1; done",
+			"printf 'newrt":       "until grep -q '\"args\":{\"sensorId' .output?*; do sleep 0.1; done",
+			"./floe dev":          "until grep -q 'gnb1.*hello' .output?*; do sleep 0.1; done\nfloe status --check\nunset FLOE_NATS",
+			"scripts/jepsen run":  "until floe status | grep -x 'status *healthy'; do sleep 0.1; done",
 		},
 	},
 	"docs/operate/failure-testing.md": {first: threeNodes, replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
