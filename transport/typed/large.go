@@ -32,11 +32,12 @@ type Large struct {
 func newLarge(c *Converter, ev event) (*Large, error) {
 	key := largeKey{definitions: ev.definitions, operation: sha256.Sum256(ev.operation), encaps: sha256.Sum256(ev.encaps)}
 	l := &Large{converter: c, event: ev, key: key}
-	r, _ := l.result()
-	if r.err != nil {
-		return nil, r.err
+
+	var err error
+	l.use(func(r *result, _ bool) { l.size, err = len(r.json), r.err })
+	if err != nil {
+		return nil, err
 	}
-	l.size = len(r.json)
 	return l, nil
 }
 
@@ -45,41 +46,41 @@ func (l *Large) Len() int { return l.size - l.read }
 
 // AppendNext appends the next piece.
 func (l *Large) AppendNext(dst []byte) []byte {
-	r, cached := l.result() // the same definitions and bytes give the same result
-	size := pieceBytes
-	if !cached {
-		size = max(size, l.size/maxRepeats)
-	}
+	l.use(func(r *result, cached bool) { // the same definitions and bytes give the same result
+		size := pieceBytes
+		if !cached {
+			size = max(size, l.size/maxRepeats)
+		}
 
-	piece := r.json[l.read:][:min(size, l.Len())]
-	l.read += len(piece)
-	return append(dst, piece...)
+		piece := r.json[l.read:][:min(size, l.Len())]
+		l.read += len(piece)
+		dst = append(dst, piece...)
+	})
+	return dst
 }
 
-// scratch holds buffers in which a result can grow.
-var scratch = sync.Pool{New: func() any { return new([]byte) }}
-
-func (l *Large) result() (_ *result, cached bool) {
+// use passes the event's result to read, which must not keep its JSON. It converts the event unless the result is cached.
+func (l *Large) use(read func(r *result, cached bool)) {
 	c := l.converter
-	if r := c.large.find(l.key); r != nil {
-		return r, true
+	if c.large.read(l.key, func(r *result) { read(r, true) }) {
+		return
 	}
 
 	c.oneLarge.Lock()
 	defer c.oneLarge.Unlock()
-	if r := c.large.find(l.key); r != nil { // another subscriber has converted it meanwhile
-		return r, false
+	if c.large.read(l.key, func(r *result) { read(r, false) }) { // another subscriber has converted it meanwhile
+		return
 	}
 
-	buf := scratch.Get().(*[]byte)
-	defer scratch.Put(buf)
-	json, err := l.event.appendJSON((*buf)[:0], MaxJSON)
-	r := &result{err: err}
-	if err == nil {
-		*buf, r.json = json, bytes.Clone(json)
+	buf := c.large.takeBuffer()
+	r := new(result)
+	r.json, r.err = l.event.appendJSON(buf, MaxJSON)
+	if len(r.json) < cap(buf)/2 {
+		r.json = bytes.Clone(r.json)
+		c.large.returnBuffer(buf)
 	}
+	read(r, false)
 	c.large.add(l.key, r)
-	return r, false
 }
 
 type largeKey struct {
@@ -95,7 +96,7 @@ type result struct {
 }
 
 // cost is at least a piece, which limits the number of results.
-func (r *result) cost() int { return max(len(r.json), pieceBytes) }
+func (r *result) cost() int { return max(cap(r.json), pieceBytes) }
 
 // largeCache holds the results that were read most recently. It is safe for concurrent use.
 type largeCache struct {
@@ -103,17 +104,23 @@ type largeCache struct {
 	results map[largeKey]*result
 	bytes   int
 	uses    uint64 // counts the calls, and so orders the results
+	// spare is nil, or has room for the next result. Reusing the buffers of large results keeps the heap from doubling.
+	spare []byte
 }
 
-func (c *largeCache) find(key largeKey) *result {
+// read passes a result to f, and reports whether the cache has it.
+func (c *largeCache) read(key largeKey, f func(*result)) (found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.results[key]
-	if r != nil {
-		c.uses++
-		r.used = c.uses
+	if r == nil {
+		return false
 	}
-	return r
+
+	c.uses++
+	r.used = c.uses
+	f(r)
+	return true
 }
 
 // add stores a result that the cache lacks.
@@ -133,12 +140,6 @@ func (c *largeCache) add(key largeKey, r *result) {
 	c.bytes += r.cost()
 }
 
-func (c *largeCache) empty() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.results, c.bytes = nil, 0
-}
-
 func (c *largeCache) dropOldest() {
 	var oldest *result
 	var oldestKey largeKey
@@ -147,6 +148,35 @@ func (c *largeCache) dropOldest() {
 			oldest, oldestKey = r, key
 		}
 	}
+
 	delete(c.results, oldestKey)
 	c.bytes -= oldest.cost()
+	if cap(oldest.json) >= MaxJSON {
+		c.spare = oldest.json[:0]
+	}
+}
+
+// takeBuffer returns an empty buffer with room for any result.
+func (c *largeCache) takeBuffer() []byte {
+	c.mu.Lock()
+	buf := c.spare
+	c.spare = nil
+	c.mu.Unlock()
+
+	if buf == nil {
+		return make([]byte, 0, MaxJSON)
+	}
+	return buf
+}
+
+func (c *largeCache) returnBuffer(buf []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.spare = buf
+}
+
+func (c *largeCache) empty() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.results, c.bytes, c.spare = nil, 0, nil
 }

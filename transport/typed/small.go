@@ -8,10 +8,13 @@ import (
 	"floe/transport/slice"
 )
 
-// The small cache has room for about as many events as a subscriber takes from its queue at once.
+// Subscribers drift apart by what their sockets hold, so the small cache has room for more than that.
 const (
-	ringBytes = 1 << 20
-	ringSlots = 1 << 13
+	ringBytes = 8 << 20
+	ringSlots = 1 << 14
+
+	// An event below tinyEvent bytes is converted faster than it is found.
+	tinyEvent = 128
 )
 
 // smallCache holds the JSON of the latest small events, for their other subscribers. Its entries lie in a ring, so that
@@ -34,6 +37,10 @@ var slotSeed = maphash.MakeSeed()
 
 // appendJSON converts an event, unless the cache has the result. It fails with ErrTooLarge above smallJSON.
 func (c *smallCache) appendJSON(dst []byte, ev *event) ([]byte, error) {
+	if len(ev.encaps) < tinyEvent {
+		return ev.appendJSON(dst, smallJSON)
+	}
+
 	slot := maphash.Bytes(slotSeed, ev.encaps) % ringSlots
 	if out, found := c.appendStored(dst, slot, ev); found {
 		return out, nil

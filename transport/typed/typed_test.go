@@ -22,7 +22,7 @@ import (
 const definitions = `module M {
 	struct S { byte b; } sequence<S> Ss;
 	interface A { void set(byte a); idempotent void put(byte p); void many(Ss all); void more(Ss other); }
-	interface B { void set(byte b); }
+	interface B { void many(Ss ofB); }
 }`
 
 // node is a converter whose definitions a test can replace.
@@ -72,39 +72,32 @@ func convert(s *Session, subject, operation string, encaps []byte) string {
 }
 
 func TestResultsAreSharedOnlyBetweenEqualEvents(t *testing.T) {
-	n := newNode().load(definitions, "A", "other=B")
+	n := newNode().load(definitions, "A", "b=B")
 	first, second := n.Session(), n.Session()
-	for range 2 {
+	for _, count := range []int{1, tinyEvent, 2 * smallEvent} {
 		for _, s := range []*Session{&first, &second} {
 			for _, c := range []struct {
 				subject, operation string
 				value              byte
-				want               string
+				name               string
 			}{
-				{"t", "set", 1, `{"a":1}`}, {"t", "put", 1, `{"p":1}`}, {"t", "set", 1, `{"a":1}`},
-				{"other", "set", 1, `{"b":1}`}, {"t", "set", 2, `{"a":2}`},
+				{"t", "many", 1, "all"}, {"t", "more", 1, "other"}, {"t", "many", 1, "all"},
+				{"b", "many", 1, "ofB"}, {"t", "many", 2, "all"},
 			} {
-				if got := convert(s, c.subject, c.operation, encapsulate(c.value)); got != c.want {
-					t.Errorf("%+v: got %s", c, got)
+				encaps, want := structs(count, c.value)
+				if got := convert(s, c.subject, c.operation, encaps); got != strings.Replace(want, "all", c.name, 1) {
+					t.Errorf("%d structs, %+v: got %.100s", count, c, got)
 				}
 			}
 		}
-	}
-
-	encaps, want := structs(50_000, 1)
-	if got := convert(&first, "t", "many", encaps); got != want {
-		t.Errorf("got %.100s", got)
-	}
-	if got := convert(&second, "t", "more", encaps); got != strings.Replace(want, "all", "other", 1) {
-		t.Errorf("another operation: got %.100s", got)
 	}
 }
 
 func TestSmallCacheReturnsNoOverwrittenEntry(t *testing.T) {
 	s := newNode().load(definitions, "A").Session()
-	for round := range 3 { // each round fills the ring several times
-		for i := range 600 {
-			encaps, want := structs(1+i*7%1500, byte(i))
+	for round := range 2 { // each round fills the ring twice
+		for i := range 500 {
+			encaps, want := structs(1000+i*37%5000, byte(i))
 			for range 2 {
 				if got := convert(&s, "t", "many", encaps); got != want {
 					t.Fatalf("round %d, event %d: got %.100s", round, i, got)
@@ -116,13 +109,13 @@ func TestSmallCacheReturnsNoOverwrittenEntry(t *testing.T) {
 
 func TestSmallCacheServesTheSecondSubscriber(t *testing.T) {
 	s := newNode().load(definitions, "A").Session()
-	encaps := encapsulate(7)
-	convert(&s, "t", "set", encaps)
+	encaps, _ := structs(tinyEvent, 7)
+	convert(&s, "t", "many", encaps)
 
 	// A marked entry shows where the result comes from.
 	ring := s.converter.small.ring
-	ring[bytes.Index(ring, []byte(`{"a":7}`))+2] = 'X'
-	if got := convert(&s, "t", "set", encaps); got != `{"X":7}` {
+	ring[bytes.Index(ring, []byte(`{"all"`))+2] = 'X'
+	if got := convert(&s, "t", "many", encaps); !strings.HasPrefix(got, `{"Xll"`) {
 		t.Errorf("got %s, want the cached result", got)
 	}
 }
@@ -178,7 +171,7 @@ func liveHeap() int {
 }
 
 func TestStalledSubscribersHoldNoJSON(t *testing.T) {
-	const subscribers, count = 8, 700_000
+	const subscribers, count = 10, 700_000
 	n := newNode().load(definitions, "A")
 	var stalled []*Large
 	var firstPieces [][]byte
@@ -192,7 +185,7 @@ func TestStalledSubscribersHoldNoJSON(t *testing.T) {
 		}
 		stalled, firstPieces = append(stalled, large), append(firstPieces, large.AppendNext(nil))
 	}
-	if grown, most := liveHeap()-before, largeBytes+subscribers*(count+2*pieceBytes); grown > most {
+	if grown, most := liveHeap()-before, largeBytes+MaxJSON+subscribers*(count+2*pieceBytes); grown > most {
 		t.Errorf("the heap has grown by %d bytes, want at most %d", grown, most)
 	}
 
@@ -218,11 +211,11 @@ func TestLargeCacheDropsWhatWasReadLongestAgo(t *testing.T) {
 	for i := range byte(3) {
 		c.add(keyOf(i), &result{json: make([]byte, MaxJSON)})
 	}
-	c.find(keyOf(0))
+	c.read(keyOf(0), func(*result) {})
 	c.add(keyOf(3), &result{err: ErrTooLarge})
 
 	for i, want := range []bool{true, false, true, true} {
-		if found := c.find(keyOf(byte(i))) != nil; found != want {
+		if found := c.read(keyOf(byte(i)), func(*result) {}); found != want {
 			t.Errorf("result %d: found is %v, want %v", i, found, want)
 		}
 	}
