@@ -14,6 +14,7 @@ type load struct {
 	topics, subscribers int
 	backlogs            int // of durable queue groups and Ice subscribers
 	publishers          int
+	largeJSON           int // subscribers that get large events as JSON
 	queueMemory         float64
 }
 
@@ -33,6 +34,8 @@ func plannedMemory(t *testing.T, l load) int64 {
 		"Backlogs":        1,
 		"Each queue group or durable Ice subscriber with a backlog": l.backlogs,
 		"Each simultaneous publisher of 1 MB events":                l.publishers,
+		"Large events as [JSON](../use/json.md)":                    min(1, l.largeJSON),
+		"Each subscriber of those":                                  l.largeJSON,
 	} {
 		_, cell, _ := strings.Cut(guide, "\n| "+row+" | ")
 		match := amount.FindStringSubmatch(cell)
