@@ -125,6 +125,14 @@ func (l natsLoad) measure(ctx context.Context, f *natsFleet, subjects []string, 
 	if l.interest != queueGroup {
 		due *= float64(l.subscribers)
 	}
+	return natsSample(ctx, f, sinks, due, begin, before, errors.Join(append(errs, errBefore)...))
+}
+
+// natsSample waits for the events that are due, and returns the sample of a run. before is the servers' CPU time at its
+// beginning, and failure any error so far.
+func natsSample(ctx context.Context, f *natsFleet, sinks []*natsSink, due float64, begin time.Time, before time.Duration,
+	failure error) (s sample, err error) {
+	errs := []error{failure}
 	count, end := natsDrain(ctx, sinks, due)
 	if count == 0 {
 		errs = append(errs, errors.New("no event arrived"))
@@ -133,7 +141,7 @@ func (l natsLoad) measure(ctx context.Context, f *natsFleet, subjects []string, 
 	cpu, span := (after - before).Seconds(), end.Sub(begin).Seconds()
 	s = sample{delivered: count / span, cpuEvent: cpu * 1e6 / count, cores: cpu / span, loss: 100 * (due - count) / due}
 	s[peak], err = memoryOf(f.pids(), "VmHWM")
-	return s, errors.Join(append(errs, errBefore, errAfter, err)...)
+	return s, errors.Join(append(errs, errAfter, err)...)
 }
 
 // publish sends payloads that begin with the publisher's number and a sequence number.

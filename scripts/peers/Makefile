@@ -9,7 +9,13 @@ $(OUT)/icepeer: $(sources) $(wildcard cpp/*.h) Makefile
 	printf '#include "%s"\n' $(notdir $(sources)) | g++ $(flags) -o $@.new -x c++ - -lIceStorm++11 -lIce++11 -lz
 	mv $@.new $@
 
-$(OUT)/%.cpp $(OUT)/%.h: slice/%.ice
+# For scripts/bench json.
+$(OUT)/weatherpeer: weather/main.cpp $(OUT)/Weather.cpp Makefile
+	g++ $(flags) -o $@ $(filter %.cpp,$^) -lIceStorm++11 -lIce++11
+
+vpath %.ice slice weather
+$(OUT)/%.cpp $(OUT)/%.h: %.ice
+	mkdir -p $(OUT)
 	slice2cpp -I$(slice) --output-dir $(OUT) $<
 
 .SECONDARY:
