@@ -8,7 +8,6 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
-	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
 	"floe/transport/delivery"
 )
@@ -89,7 +88,7 @@ func TestHeaderOfAServiceErrorDoesNotAcknowledge(t *testing.T) {
 			memnet.Test(t, func(t *testing.T) {
 				n, worker, ack := startPipeline(t)
 				n.do(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "in", Durable: true, Retry: time.Hour}})
-				virtual.Wait() // without --retry, the error would set the event aside
+				time.Sleep(time.Second) // until the hub has applied --retry, the error would set the event aside
 				reply := strings.Fields(ack)[1]
 				worker.talk(`CONNECT {"verbose":false,"headers":true}|`+result+"HPUB "+reply+" 35 35|NATS/1.0|Nats-Service-Error: x|||", "HMSG in 1 ")
 				if _, acknowledged := n.counts("in"); acknowledged != 0 {
