@@ -397,3 +397,18 @@ func TestEndedAppStillAlertsButNeedsNoListenerIfASuccessorHasRequested(t *testin
 		}
 	})
 }
+
+func TestEndedXAppThatWasForgottenByItsAddressIsQuietAfterANodeRestart(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, m := serveRoutes(t)
+		end(startServed(t, m.address, onHost(t, "kpi", "10.0.0.1")))
+		m.halt()
+		g.must(t, inventory(
+			derive.Change{Kind: derive.Subscribe, SubID: 1, Endpoint: "10.0.0.1:4560"},
+			derive.Change{Kind: derive.Forget, Endpoint: "10.0.0.1:4560"}))
+
+		m = serve(t, g)
+		time.Sleep(time.Second)
+		wantWarning(t, m, "")
+	})
+}
