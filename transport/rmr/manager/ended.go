@@ -61,10 +61,13 @@ func (q *endedQueue) add(ref fsm.AppRef) {
 	q.added.Notify()
 }
 
-// take removes and returns up to maxBatch apps.
-func (q *endedQueue) take() []fsm.AppRef {
+// take removes and returns up to maxBatch apps. It drops those that no longer need a commit: a session adds its app again
+// while the first commit is in flight.
+func (q *endedQueue) take(isDue func(fsm.AppRef) bool) []fsm.AppRef {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
+	maps.DeleteFunc(q.waiting, func(ref fsm.AppRef, _ bool) bool { return !isDue(ref) })
 	batch := slices.Collect(maps.Keys(q.waiting))
 	batch = batch[:min(len(batch), maxBatch)]
 	for _, ref := range batch {
@@ -77,7 +80,11 @@ func (q *endedQueue) take() []fsm.AppRef {
 // round of dials.
 func (m *Manager) commitEnded(ctx context.Context) {
 	m.ended.added.Repeat(ctx.Done(), vacateInterval, func(time.Time) bool {
-		batch := m.ended.take()
+		v := m.cfg.Cluster.View()
+		batch := m.ended.take(func(ref fsm.AppRef) bool {
+			a, _ := v.App(ref.Name)
+			return v.MayVacate(a)
+		})
 		if len(batch) == 0 {
 			return false
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/routing/derive"
 	"floe/scripts/floetest/fakecluster"
@@ -174,17 +175,32 @@ func TestFirewallThatResetsAndThenRefusesDoesNotEndAnApp(t *testing.T) {
 	})
 }
 
-func TestCloseIsNoSignOfAnEndOnceTheAppHasAnsweredAgain(t *testing.T) {
-	for name, again := range map[string]event{"a dial": dialed("x:2"), "a request": newRequest("x:2", "y:2")} {
+func TestCloseStaysASignOfAnEndUntilTheAppShowsItselfAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		next func(*harness)
+		want bool
+	}{
+		"the exiting process accepts a dial": {func(h *harness) { h.apply(dialed("x:2")) }, true},
+		"it answers a dial":                  {func(h *harness) { h.apply(dialed("x:2")); h.confirm() }, false},
+		"it is mute":                         {func(h *harness) { h.apply(dialed("x:2")); h.conn.missedAck = true }, false},
+		"it requests":                        {func(h *harness) { h.apply(newRequest("x:2", "y:2")) }, false},
+	} {
 		h := sessionIn(t, stateSynced)
 		h.apply(connLost{closedByPeer: true})
-		if !h.dialer.closedByApp {
-			t.Fatal("the close was not recorded")
+		c.next(h)
+		h.apply(connLost{})
+		if h.dialer.closedByApp != c.want {
+			t.Errorf("%s: closedByApp = %v", name, !c.want)
 		}
-		h.apply(again)
-		if h.dialer.closedByApp {
-			t.Errorf("the close still counts after %s", name)
-		}
+	}
+}
+
+func TestRefusalBeforeACloseIsNoSignOfAnEnd(t *testing.T) {
+	h := sessionIn(t, stateSynced)
+	h.dialer.vacated = map[string]bool{"x:2": true}
+	h.apply(connLost{closedByPeer: true})
+	if h.refusedAtAllIPs() {
+		t.Error("the earlier refusal counts")
 	}
 }
 
@@ -411,4 +427,16 @@ func TestEndedXAppThatWasForgottenByItsAddressIsQuietAfterANodeRestart(t *testin
 		time.Sleep(time.Second)
 		wantWarning(t, m, "")
 	})
+}
+
+func TestEndedQueueKeepsWhatExceedsABatch(t *testing.T) {
+	q := endedQueue{added: wake.NewSignal()}
+	for serial := range uint64(maxBatch + 1) {
+		q.add(fsm.AppRef{Serial: serial})
+	}
+	for _, want := range []int{maxBatch, 1, 0} {
+		if got := len(q.take(func(fsm.AppRef) bool { return true })); got != want {
+			t.Errorf("got %d apps, want %d", got, want)
+		}
+	}
 }

@@ -135,10 +135,11 @@ func TestOldNodeTriggersResendAfterAppRequestsElsewhere(t *testing.T) {
 		routed(t, before, 100, "a:1")
 		c.servedBy(old, before.ID())
 		c.Network.Isolate(isolated.Name, c.Names()...)
-		before.Close()
+		reuse := vanish(t, before) // a refusal between the two processes would end the old node's dials
 		a := start(t, c.managers[isolated.Name].address, func(cfg *rmrapp.Config) {
 			cfg.Listen, cfg.Control = before.DataAddress(), before.ControlAddress()
 		})
+		reuse()
 		wait(t, a, "has tables from both nodes", func(a *rmrapp.App) bool {
 			from := map[string]bool{}
 			for _, e := range a.History() {

@@ -289,12 +289,13 @@ func (s *session) yieldOrRelease(in *inputs, successor []string) (yielded bool) 
 // or leads back to floe.
 func (s *session) onConnLost(in *inputs, lost connLost) {
 	dialFailed := s.conn.unconfirmed() && !s.conn.suspect() && !s.listenOnly
-	if lost.closedByPeer && !s.conn.unconfirmed() && s.conn.peer.kind == ownApp {
+	closedByApp := lost.closedByPeer && !s.conn.unconfirmed() && s.conn.peer.kind == ownApp
+
+	s.disconnect(in, "connection lost")
+	if closedByApp {
 		s.dialer.closedByApp = true
 		s.dialer.vacated = nil // only later refusals count
 	}
-
-	s.disconnect(in, "connection lost")
 	if dialFailed {
 		s.search.refused = true
 		s.scheduleDial(in)
@@ -304,6 +305,9 @@ func (s *session) onConnLost(in *inputs, lost connLost) {
 // disconnect drops a connection that has failed.
 func (s *session) disconnect(in *inputs, reason string) {
 	s.emit(releaseConn{s.conn})
+	if !s.conn.unconfirmed() || s.conn.suspect() {
+		s.dialer.closedByApp = false
+	}
 	if s.listenOnly && s.conn.unconfirmed() {
 		s.backOff() // a proxy without a backend accepts connections and closes them
 	}

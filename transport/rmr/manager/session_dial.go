@@ -27,7 +27,8 @@ type dialState struct {
 	// vacated has an entry for each address whose last dial failed. It is true if the address refused the connection,
 	// or a stranger answered.
 	vacated map[string]bool
-	// closedByApp is set if the app itself has closed the session's last connection.
+	// closedByApp is set if the app itself has closed the session's last connection. One that ends before any response does
+	// not count, because the listener of an exiting process can still accept it.
 	closedByApp bool
 	// roundFailed is set from the end of a failed round until the default address has been considered. probe is that
 	// address while it is being dialed.
@@ -170,7 +171,6 @@ func (s *session) onDialResult(in *inputs, r dialResult) {
 		return
 	}
 	s.conn = r.conn
-	s.dialer.closedByApp = false
 	s.becomeStale()
 	s.emit(attachConn{conn: r.conn, startReader: true})
 	s.status.address = r.address

@@ -204,3 +204,39 @@ func TestAppThatBecomesKnownDuringItsLookupIsServedWithoutAnotherRequest(t *test
 		wantRoute(t, a, "a:1")
 	})
 }
+
+func TestRequestOnASessionsConnectionNeedsNoLookup(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var lookups atomic.Int32
+		m := serve(t, newFakeNode(t), withRICFlag, func(c *Config) {
+			c.Resolve = func(context.Context, string) ([]netip.Addr, error) {
+				lookups.Add(1)
+				return nil, nil
+			}
+		})
+
+		a := startServed(t, m.address, onHost(t, "e2term", "10.0.0.1")) // without routes it keeps requesting
+		if got := lookups.Load(); got != 1 || a.Stats().Asked < 2 {
+			t.Errorf("%d lookups for %d requests, want 1 for several", got, a.Stats().Asked)
+		}
+	})
+}
+
+func TestKnownAppIsServedWithoutALookup(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, m := serveRoutes(t, withRICFlag, func(c *Config) {
+			c.Resolve = func(context.Context, string) ([]netip.Addr, error) {
+				t.Error("a slow resolver would delay the app")
+				return nil, nil
+			}
+		})
+		wantRoute(t, startServed(t, m.address, onHost(t, platformPrefix+"e2mgr", "10.0.0.1")), "a:1")
+	})
+}
+
+func TestDefaultResolverAcceptsAnIPAddress(t *testing.T) {
+	g := newFakeNode(t)
+	if New(Config{Cluster: g, RIC: true}).mustRegister(g.View(), "127.0.0.1:4560", nil) {
+		t.Error("the app is ignored")
+	}
+}

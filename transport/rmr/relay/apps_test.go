@@ -37,3 +37,11 @@ func TestSenderIsNotTakenForTheFormerHolderOfItsAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestIndexDropsTheAddressThatAnAppHasVacated(t *testing.T) {
+	running := compileApps([]fsm.App{{Name: "kpi:1", Serial: 1, Control: []string{"10.0.0.1:2"}}}, nil)
+	ended := compileApps([]fsm.App{{Name: "kpi:1", Serial: 1, Vacated: []string{"10.0.0.1:2"}}}, running)
+	if got := ended.indexed().byHost; len(got) > 0 {
+		t.Errorf("hosts = %v, want none", got)
+	}
+}

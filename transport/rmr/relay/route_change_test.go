@@ -53,7 +53,7 @@ type topicPort struct {
 }
 
 func newTopicPort(t *testing.T, records ...string) *topicPort {
-	f := &follower{group: newGroup(t), roundTrip: 4 * time.Millisecond, committed: make(chan fsm.Op, 1)}
+	f := &follower{group: newGroup(t), roundTrip: 4 * time.Millisecond, committed: make(chan fsm.Op, 10)}
 	f.load(records...)
 	p := &topicPort{follower: f, topics: newTopics()}
 	p.relay = newRelay(t, relay.Config{Cluster: f, Publish: p.topics.publish})
