@@ -344,7 +344,10 @@ func tryStateFields(t *testing.T) (words map[string][]string, containers map[str
 		note("restore", restored[name] == value && replaced[name] != value)
 		note("destroy", destroyed[name] != value)
 		note("revert", reverts[name])
-		note("export", dependsOn(v, name, func(v *fsm.View) any { return apply.Export(v, true).Files }))
+		note("export", dependsOn(v, name, func(v *fsm.View) any {
+			export := apply.Export(v, true)
+			return append(export.Files, export.Slice...)
+		}))
 		note("visible", visible[name] == value)
 	}
 	return words, openView(v).walk().containers

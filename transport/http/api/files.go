@@ -30,6 +30,9 @@ func (f File) Content() string { return f.Text + string(f.Data) }
 // Export holds the configuration of a cluster at one index.
 type Export struct {
 	Files []File `json:"files"`
+	// Slice has further files: the Slice definitions, with their script. They stand apart because some are in a subdirectory,
+	// and a program that keeps only the last part of each name would overwrite other files.
+	Slice []File `json:"slice,omitempty"`
 	Index uint64 `json:"index"`
 	// Warnings name what the files leave out.
 	Warnings []string `json:"warnings,omitempty"`

@@ -34,7 +34,7 @@ func Export(v *fsm.View, withGrants bool) api.Export {
 	add("clusters.txt", "clusters none", clusterLines(v))
 	add("policies.txt", "policy none", policyLines(v))
 	add("rmr.txt", "", rmrLines(v))
-	out.Files = append(out.Files, exportSlice(v)...)
+	out.Slice = exportSlice(v)
 	if withGrants {
 		add("access.txt", "", accessLines(v))
 		if n := len(v.Grants.Policy().Revoked); n > 0 {

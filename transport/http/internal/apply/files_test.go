@@ -24,8 +24,8 @@ func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 		"groups.txt", "group none\n", "routes.txt", routeToB, "meids.txt", twoMEIDs, "clusters.txt", "clusters add east h1:1,h2:7400\n",
 		"policies.txt", `policy set "a;\"b.>" --durable`+"\n",
 		"rmr.txt", "routes relay off\nroutes listeners none\n",
-		"slice.txt", "slice none\n",
-		"access.txt", "access default allow\naccess grant 10.0.0.1/32 --subscribe A\naccess grant token:ci --publish \"a.*\" --publish b\n")
+		"access.txt", "access default allow\naccess grant 10.0.0.1/32 --subscribe A\naccess grant token:ci --publish \"a.*\" --publish b\n",
+		"slice.txt", "slice none\n")
 	configured(t).wantExport(t, want.Files)
 	w := newFixture(t)
 	empty := api.ApplyFiles{Files: w.export(t)}

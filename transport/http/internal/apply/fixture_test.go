@@ -45,7 +45,8 @@ func (w *fixture) refuses(t *testing.T, req api.ApplyFiles, want string, headers
 
 func (w *fixture) export(t *testing.T) []api.File {
 	t.Helper()
-	return apitest.MustCall[api.Export](t, w.Client, "GET", "/v1/export", nil).Files
+	export := apitest.MustCall[api.Export](t, w.Client, "GET", "/v1/export", nil)
+	return append(export.Files, export.Slice...)
 }
 
 func (w *fixture) wantExport(t *testing.T, want []api.File) {

@@ -12,6 +12,7 @@ import (
 	"floe/scripts/floetest/apitest"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/apply"
 )
 
 const anOperation = "interface I { void f(); }"
@@ -265,5 +266,22 @@ func TestPruneMakesWayForSliceAndItsUndoNamesTheReservedTopic(t *testing.T) {
 	undone := w.ApplyFiles(t, apitest.Files("undo", done.Undo))
 	if len(undone.Warnings) != 1 || !strings.Contains(undone.Warnings[0], "$FLOE.JSON.a") || w.group.View().Slice != nil {
 		t.Errorf("the undo: %+v", undone)
+	}
+}
+
+// floe export of v0.14.0 writes each of the files under the last part of its name.
+func TestExportKeepsSliceApartFromItsOtherFiles(t *testing.T) {
+	v := &fsm.View{}
+	*v = *apitest.NewGroup().View()
+	v.Slice = &fsm.Slice{Files: []fsm.SliceFile{{Name: "a.ice", Text: "module M { interface I { void f(); } }"}}}
+
+	export := apply.Export(v, true)
+	for _, f := range export.Files {
+		if strings.Contains(f.Name, "slice") {
+			t.Errorf("the files include %s", f.Name)
+		}
+	}
+	if len(export.Slice) != 2 {
+		t.Errorf("got %+v, want the script and one file", export.Slice)
 	}
 }

@@ -69,6 +69,7 @@ func exportFiles(ctx context.Context, s *command.Session, dir string) error {
 	if err != nil {
 		return err
 	}
+	export.Files = append(export.Files, export.Slice...)
 	total := len(export.Files)
 	definitions, err := newSliceExport(s, dir, export.Files)
 	if err != nil {
