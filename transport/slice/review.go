@@ -56,8 +56,11 @@ func Prepare(sent fsm.SetSlice) (*fsm.Slice, error) {
 // or "interface". An operation also changes with the types of its parameters, apart from classes.
 type Difference struct {
 	Added, Changed, Removed []string
-	// Ambiguous names the operations that, from now on, have several meanings on some topic.
+	// Ambiguous names the operations that, from now on, have several meanings on a topic that has a choice of interfaces, or
+	// on all topics if there is no choice.
 	Ambiguous []string
+	// AmbiguousElsewhere names those that, from now on, have several meanings only on the topics without a choice.
+	AmbiguousElsewhere []string
 	// Breaks is set if an event that could be converted before may now fail, or be converted differently.
 	Breaks bool
 }
@@ -90,6 +93,12 @@ func Compare(before, after *fsm.Slice) Difference {
 	for _, name := range slices.Sorted(maps.Keys(is.ambiguous)) {
 		if !was.ambiguous[name] {
 			d.Ambiguous = append(d.Ambiguous, name)
+			d.Breaks = d.Breaks || was.names[name]
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(is.ambiguousElsewhere)) {
+		if !is.ambiguous[name] && !was.ambiguous[name] && !was.ambiguousElsewhere[name] {
+			d.AmbiguousElsewhere = append(d.AmbiguousElsewhere, name)
 			d.Breaks = d.Breaks || was.names[name]
 		}
 	}
@@ -143,7 +152,8 @@ func Operations(stored *fsm.Slice) []string {
 // outline is what a comparison needs of compiled definitions.
 type outline struct {
 	operations, classes items
-	names, ambiguous    map[string]bool // of operations, without their interfaces
+	// These hold the names of operations, without their interfaces; see Difference.
+	names, ambiguous, ambiguousElsewhere map[string]bool
 }
 
 // items holds operations or classes by their complete names.
@@ -168,7 +178,8 @@ func (all items) add(name string, m meaning, text func() string) {
 }
 
 func outlineOf(stored *fsm.Slice) outline {
-	o := outline{operations: items{}, classes: items{}, names: map[string]bool{}, ambiguous: map[string]bool{}}
+	o := outline{operations: items{}, classes: items{}, names: map[string]bool{},
+		ambiguous: map[string]bool{}, ambiguousElsewhere: map[string]bool{}}
 	reviewing.Lock()
 	defer reviewing.Unlock()
 	selection, err := Compile(stored)
@@ -190,14 +201,24 @@ func outlineOf(stored *fsm.Slice) outline {
 		}
 	}
 
-	for _, defs := range append(slices.Collect(maps.Values(selection.chosen)), selection.others) {
-		for name, distinct := range defs.operations {
-			if len(distinct) > 1 {
-				o.ambiguous[name] = true
-			}
-		}
+	for _, defs := range selection.chosen {
+		defs.addAmbiguous(o.ambiguous)
+	}
+	if len(selection.chosen) == 0 {
+		selection.others.addAmbiguous(o.ambiguous)
+	} else {
+		selection.others.addAmbiguous(o.ambiguousElsewhere)
 	}
 	return o
+}
+
+// addAmbiguous adds the names of the operations that have several meanings.
+func (s *Definitions) addAmbiguous(to map[string]bool) {
+	for name, distinct := range s.operations {
+		if len(distinct) > 1 {
+			to[name] = true
+		}
+	}
 }
 
 // maxSignature limits the parameters that a signature shows, in bytes.

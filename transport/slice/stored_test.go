@@ -129,9 +129,9 @@ func TestCompareNamesWhatChangesAndWhetherThatBreaksAConversion(t *testing.T) {
 		"a removal": {oneFile(types+"interface I {} interface J { void g(); }", "a=I", "b=J"),
 			Difference{Changed: file, Removed: []string{f}, Breaks: true}},
 		"a second meaning": {oneFile(types+both+"interface K { void g(int n); }", "a=I", "b=J"),
-			Difference{Changed: file, Added: []string{"operation ::K::g(int n)"}, Ambiguous: []string{"g"}, Breaks: true}},
+			Difference{Changed: file, Added: []string{"operation ::K::g(int n)"}, AmbiguousElsewhere: []string{"g"}, Breaks: true}},
 		"two new meanings": {oneFile(types+both+"interface K { void h(); } interface L { void h(int n); }", "a=I", "b=J"),
-			Difference{Changed: file, Added: []string{"operation ::K::h()", "operation ::L::h(int n)"}, Ambiguous: []string{"h"}}},
+			Difference{Changed: file, Added: []string{"operation ::K::h()", "operation ::L::h(int n)"}, AmbiguousElsewhere: []string{"h"}}},
 		"a choice": {oneFile(types+both, "a=I", "b=I"),
 			Difference{Added: []string{"interface b=I"}, Removed: []string{"interface b=J"}, Breaks: true}},
 		"their order": {oneFile(types+both, "b=J", "a=I"), Difference{Changed: []string{"interface choices, in their order"}, Breaks: true}},
@@ -190,4 +190,27 @@ func FuzzPrepare(f *testing.F) {
 			t.Fatalf("a first load: %+v", d)
 		}
 	})
+}
+
+func TestCompareTellsWhereAnOperationBecomesAmbiguous(t *testing.T) {
+	with := func(choices ...string) *fsm.Slice {
+		return &fsm.Slice{Interfaces: choices, Files: []fsm.SliceFile{{Name: "a.ice",
+			Text: "module A { interface I { void f(int a); } interface J { void f(long b); } }"}}}
+	}
+	for name, c := range map[string]struct {
+		before, after *fsm.Slice
+		want          string
+	}{
+		"first load with choices":  {nil, with("i=I", "j=J"), "[] [f]"},
+		"choices dropped":          {with("i=I", "j=J"), with(), "[f] []"},
+		"choices added":            {with(), with("i=I"), "[] []"},
+		"another choice":           {with("i=I"), with("i=I", "j=J"), "[] []"},
+		"a topic gets both":        {with("i=I"), with("i=I", "i=J"), "[f] []"},
+		"general choice dropped":   {with("i=I", "J"), with("i=I"), "[] [f]"},
+		"general choice from none": {nil, with("J"), "[] []"},
+	} {
+		if d := Compare(c.before, c.after); fmt.Sprint(d.Ambiguous, d.AmbiguousElsewhere) != c.want {
+			t.Errorf("%s: got %v and %v elsewhere, want %s", name, d.Ambiguous, d.AmbiguousElsewhere, c.want)
+		}
+	}
 }

@@ -186,6 +186,10 @@ func sliceWarnings(d slice.Difference) (warnings []string) {
 		warnings = append(warnings, "several interfaces define these operations differently, so their events cannot be converted: "+
 			brief.Join(d.Ambiguous, ", ")+"; choose with --interface [TOPIC=]NAME")
 	}
+	if len(d.AmbiguousElsewhere) > 0 {
+		warnings = append(warnings, "several interfaces define these operations differently, so they are converted only on the "+
+			"topics that --interface names: "+brief.Join(d.AmbiguousElsewhere, ", "))
+	}
 	return warnings
 }
 
