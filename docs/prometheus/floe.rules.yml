@@ -207,6 +207,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} dropped events: {{ $labels.reason }}"
           description: "Subscribers, queue groups or links have missed {{ $value | printf \"%.0f\" }} events within 5 minutes. `floe top` and `floe status` there say which."
+      - alert: FloeEventsNotConverted
+        expr: increase(floe_json_failures_total{client="subscriber"}[5m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot convert events to JSON"
+          description: "Subscribers got errors in place of their values. `floe status` there says why. Use `floe slice load`."
       - alert: FloePublishesRefused
         expr: increase(floe_publishes_refused_total[5m]) > 0
         labels:

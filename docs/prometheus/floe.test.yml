@@ -52,6 +52,8 @@ tests:
       - {series: 'floe_spool_limit_bytes{job="floe", instance="a"}', values: "4096x80"}
       - {series: 'floe_spool_errors_total{job="floe", instance="a"}', values: "3x80"}
       - {series: 'floe_publishes_refused_total{job="floe", instance="a"}', values: "3x80"}
+      - {series: 'floe_json_failures_total{job="floe", instance="a", client="subscriber"}', values: "3x80"}
+      - {series: 'floe_json_failures_total{job="floe", instance="a", client="publisher"}', values: "0+1x80"}
       - {series: 'floe_link_state{job="floe", instance="a", topic="T", target="west/T", state="active"}', values: "1x80"}
       - {series: 'floe_messages_dropped_total{job="floe", instance="a", reason="no_entry"}', values: "5x80"}
       - {series: 'floe_endpoint_dead{job="floe", instance="a", endpoint="e:1"}', values: "0x80"}
@@ -142,6 +144,7 @@ tests:
       - {series: 'floe_spool_limit_bytes{job="floe", instance="a"}', values: "4096x80"}
       - {series: 'floe_spool_errors_total{job="floe", instance="a"}', values: "0+1x80"}
       - {series: 'floe_publishes_refused_total{job="floe", instance="a"}', values: "0+1x80"}
+      - {series: 'floe_json_failures_total{job="floe", instance="a", client="subscriber"}', values: "0+1x80"}
       - {series: 'floe_link_state{job="floe", instance="a", topic="T", target="west/T", state="retrying"}', values: "1x80"}
       - {series: 'floe_messages_dropped_total{job="floe", instance="a", reason="no_entry"}', values: "0+5x80"}
       - {series: 'floe_endpoint_dead{job="floe", instance="a", endpoint="e:1"}', values: "1x80"}
@@ -174,6 +177,7 @@ tests:
           - {labels: '{alertname="FloeDiskStalled"}', value: 1}
           - {labels: '{alertname="FloeDiskBusy"}', value: 1}
           - {labels: '{alertname="FloeEventsDropped"}', value: 1}
+          - {labels: '{alertname="FloeEventsNotConverted"}', value: 1}
           - {labels: '{alertname="FloePublishesRefused"}', value: 1}
           - {labels: '{alertname="FloeSubscriberFailing"}', value: 1}
           - {labels: '{alertname="FloeSubscriberSlow"}', value: 1}

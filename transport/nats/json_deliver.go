@@ -39,6 +39,7 @@ func (e *encoder) jsonMessage(o *output, d *native.Delivery, m *native.Msg) {
 	e.json, e.large, err = o.toJSON.AppendJSON(e.json[:0], d.Subject, operation, encaps)
 	if err != nil && native.IsAnswer(m.Reply) {
 		o.client.FailUnconverted(m.Reply, err) // a worker would acknowledge an empty message
+		o.toJSON.CountAttempt()
 		return
 	}
 	if err != nil {

@@ -242,6 +242,9 @@ func TestWorkerGetsAnEventOnlyOnceItCanBeConverted(t *testing.T) {
 		if found := n.server.config.Converter.Findings(); len(found) > 0 {
 			t.Errorf("a worker is reported as a plain subscriber: %v", found)
 		}
+		if got := n.server.config.Converter.Stats(); got.AtWorkers < events || got.AtSubscribers > 0 {
+			t.Errorf("got %+v", got)
+		}
 
 		n.loadSlice()
 		n.requester("").talk(withHeader("HPUB $FLOE.JSON.orders _INBOX.p.1", setHeader, `{"n":9}`), receiptFor("orders", 1))

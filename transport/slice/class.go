@@ -50,7 +50,7 @@ type typeID struct {
 
 func (d *decoder) classValue(class *definition) {
 	if d.in.Encoding() == proto.Encoding10 {
-		d.path.fail("floe does not decode classes in encoding 1.0")
+		d.path.failWith(ErrClassEncoding)
 	}
 	v := d.instanceOrNull()
 	if v == nil || d.checked {

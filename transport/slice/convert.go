@@ -11,6 +11,9 @@ import (
 // ErrTooLarge is wrapped by the error for a result over its limit.
 var ErrTooLarge = errors.New("the result is too large")
 
+// ErrClassEncoding is wrapped by the error for an event that no definitions can explain.
+var ErrClassEncoding = errors.New("floe does not decode classes in encoding 1.0")
+
 // dialect selects between the two readers of JSON. Apart from what is listed here, both have the same mapping.
 type dialect byte
 

@@ -1,6 +1,7 @@
 package typed
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"floe/cluster/finding"
 	"floe/topics/subject"
+	"floe/transport/slice"
 )
 
 const (
@@ -33,12 +35,21 @@ type failure struct {
 	at    time.Time
 }
 
-// Report records that a plain subscriber has not got the last event of AppendJSON, which has failed with cause.
+// Report records that a plain subscriber has not got the last event of AppendJSON, which has failed with cause. It
+// ignores the replies of other clients, which a pattern such as ">" matches too.
 func (s *Session) Report(cause error) {
+	if bytes.HasPrefix(s.subject, []byte("_INBOX")) {
+		return
+	}
+
+	s.converter.atSubscribers.Add(1)
 	if isNew := s.loaded.failures.add(s.subject, cause, time.Now()); isNew {
 		s.converter.log.Warn("an event cannot be converted to JSON for a subscriber", "subject", string(s.subject), "error", cause)
 	}
 }
+
+// CountAttempt is like Report for a worker of a durable queue group.
+func (s *Session) CountAttempt() { s.converter.atWorkers.Add(1) }
 
 // add reports whether the status now names one more subject.
 func (f *failures) add(name []byte, cause error, now time.Time) (isNew bool) {
@@ -98,7 +109,7 @@ func (f *failure) finding(name string) finding.Finding {
 
 	text := fmt.Sprintf("events on %.200q cannot be converted to JSON for their subscribers: %.500v", topic, f.cause)
 	switch {
-	case errors.Is(f.cause, ErrTooLarge):
+	case errors.Is(f.cause, ErrTooLarge), errors.Is(f.cause, slice.ErrClassEncoding):
 		text += "; subscribe to such events without JSON"
 	case !errors.Is(f.cause, ErrNoDefinitions): // that error names the command
 		text += "; load their definitions with floe slice load, or subscribe to them without JSON"

@@ -48,7 +48,7 @@ type Converter struct {
 	// oneLarge admits one large conversion at a time. That bounds their memory, and leaves a core to other clients.
 	oneLarge sync.Mutex
 
-	unconverted, refused atomic.Uint64
+	atSubscribers, atWorkers, refused atomic.Uint64
 }
 
 // loaded is one version of the definitions, and the failures under it.
@@ -88,15 +88,16 @@ func (c *Converter) definitions() *loaded {
 
 // Stats are the counters of a [Converter].
 type Stats struct {
-	// Unconverted counts the deliveries whose event could not be converted to JSON, including each attempt at a worker.
-	Unconverted uint64
+	// AtSubscribers counts the events that could not be converted to JSON, once for each plain subscriber. AtWorkers does so
+	// for each attempt of a durable queue group.
+	AtSubscribers, AtWorkers uint64
 	// Refused counts the published events whose JSON could not be converted.
 	Refused uint64
 }
 
 // Stats returns the counters.
 func (c *Converter) Stats() Stats {
-	return Stats{Unconverted: c.unconverted.Load(), Refused: c.refused.Load()}
+	return Stats{AtSubscribers: c.atSubscribers.Load(), AtWorkers: c.atWorkers.Load(), Refused: c.refused.Load()}
 }
 
 // Session converts the events of one client in one direction. It is not safe for concurrent use.
@@ -132,7 +133,6 @@ func (s *Session) choose(subject []byte) error {
 func (s *Session) AppendJSON(dst, subject, operation, encaps []byte) ([]byte, *Large, error) {
 	out, large, err := s.appendJSON(dst, subject, operation, encaps)
 	if err != nil {
-		s.converter.unconverted.Add(1)
 		return dst, nil, fmt.Errorf("operation %.60q: %w", operation, err)
 	}
 	return out, large, nil

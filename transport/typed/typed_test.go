@@ -142,7 +142,7 @@ func TestEachLoadTakesEffectAtTheNextEvent(t *testing.T) {
 	if _, _, err := s.AppendEncapsulation(nil, []byte("t"), []byte("set"), []byte("{}"), 100); !errors.Is(err, ErrNoDefinitions) {
 		t.Errorf("after the removal: got %v", err)
 	}
-	if got, want := n.Stats(), (Stats{Unconverted: 1, Refused: 1}); got != want {
+	if got, want := n.Stats(), (Stats{Refused: 1}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
@@ -263,7 +263,8 @@ func TestFailuresAreReportedUntilALoadOrForTenMinutes(t *testing.T) {
 			s.Report(err)
 		}
 		convert(&s, "t", "set", encapsulate(1))
-		if found := n.Findings(); len(found) > 0 {
+		fail("_INBOX.x", "message")
+		if found := n.Findings(); len(found) > 0 || n.Stats() != (Stats{}) {
 			t.Fatalf("a healthy node reports %v", found)
 		}
 
@@ -280,6 +281,9 @@ func TestFailuresAreReportedUntilALoadOrForTenMinutes(t *testing.T) {
 				t.Errorf("%q lacks %q", found[0].Text, part)
 			}
 		}
+		if got, want := n.Stats(), (Stats{AtSubscribers: 2}); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
 		time.Sleep(time.Second)
 		if found := n.Findings(); len(found) > 0 {
 			t.Errorf("after ten minutes: %v", found)
@@ -295,4 +299,25 @@ func TestFailuresAreReportedUntilALoadOrForTenMinutes(t *testing.T) {
 			t.Errorf("after a load: %v", found)
 		}
 	})
+}
+
+func TestStatusAdvisesALoadOnlyIfThatCanHelp(t *testing.T) {
+	tooLarge, _ := structs(MaxJSON/8, 1)
+	for name, c := range map[string]struct {
+		operation string
+		encaps    []byte
+		wantsLoad bool
+	}{
+		"mismatch":     {"many", encapsulate(), true},
+		"too large":    {"many", tooLarge, false},
+		"encoding 1.0": {"any", []byte{10, 0, 0, 0, 1, 0, 0, 0, 0, 0}, false},
+	} {
+		n := newNode().load(strings.Replace(definitions, "void more", "void any(Value v); void more", 1), "A")
+		s := n.Session()
+		_, _, err := s.AppendJSON(nil, []byte("t"), []byte(c.operation), c.encaps)
+		s.Report(err)
+		if text := n.Findings()[0].Text; strings.Contains(text, "floe slice load") != c.wantsLoad || !strings.Contains(text, "without JSON") {
+			t.Errorf("%s: got %s", name, text)
+		}
+	}
 }

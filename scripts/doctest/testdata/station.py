@@ -25,6 +25,8 @@ with Ice.initialize() as ice:
 
     weather = Demo.WeatherPrx.uncheckedCast(manager.retrieve("weather").getPublisher())
     for _ in range(1200):  # the other program may not have subscribed yet
+        weather.ice_ping()
+        weather.ice_invoke("report", Ice.OperationMode.Normal, b"")  # it does not match
         weather.report("Zürich", 2**62 + 1, Demo.Reading(20, 50.5), {"unit": "7"})
         try:
             print(received.get(timeout=0.1))

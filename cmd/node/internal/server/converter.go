@@ -15,8 +15,8 @@ func (n *Node) makeConverter() error {
 type conversionFailures struct{ converter *typed.Converter }
 
 var conversionFailuresDesc = prometheus.NewDesc("floe_json_failures_total",
-	"Failed conversions of typed events: `deliver` for each subscriber and each attempt at a worker, `publish` for refused JSON.",
-	[]string{"direction"}, nil)
+	"Failed conversions of typed events, by `client`: for each plain `subscriber`, each attempt at a `worker`, and each refusal of a `publisher`.",
+	[]string{"client"}, nil)
 
 // Describe implements prometheus.Collector.
 func (conversionFailures) Describe(out chan<- *prometheus.Desc) { out <- conversionFailuresDesc }
@@ -24,6 +24,7 @@ func (conversionFailures) Describe(out chan<- *prometheus.Desc) { out <- convers
 // Collect implements prometheus.Collector.
 func (c conversionFailures) Collect(out chan<- prometheus.Metric) {
 	stats := c.converter.Stats()
-	out <- prometheus.MustNewConstMetric(conversionFailuresDesc, prometheus.CounterValue, float64(stats.Unconverted), "deliver")
-	out <- prometheus.MustNewConstMetric(conversionFailuresDesc, prometheus.CounterValue, float64(stats.Refused), "publish")
+	for client, count := range map[string]uint64{"subscriber": stats.AtSubscribers, "worker": stats.AtWorkers, "publisher": stats.Refused} {
+		out <- prometheus.MustNewConstMetric(conversionFailuresDesc, prometheus.CounterValue, float64(count), client)
+	}
 }
