@@ -160,6 +160,7 @@ func TestListenOnlyAppThatAFailoverMutedIsBehind(t *testing.T) {
 		record := g.View().Apps[0]
 		g.must(t, fsm.AckApps{Acks: []fsm.AppAck{{Name: record.Name, Serial: record.Serial}}}) // as after a disconnection
 		a.Pause(false)
+		wait(t, a, "is mute", (*rmrapp.App).Mute)
 		m := serve(t, g)
 		time.Sleep(time.Minute)
 		if got := m.AllApps(t.Context())[0]; got.State != "behind" || got.VersionAcked != 0 || routeOf(a, 100) != "b:1" {
