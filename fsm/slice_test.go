@@ -216,3 +216,31 @@ func TestReservedTopicReturnsOnlyWithoutSlice(t *testing.T) {
 		t.Error("the revert of the revert differs")
 	}
 }
+
+func TestEachPartOfTheSliceCountsForTheDigestAndSurvivesTheRevertOfAnother(t *testing.T) {
+	base := func() fsm.SetSlice {
+		op := sliceOf("A.ice", "a", "B.ice", "b", "C.ice", "c", "D.ice", "d")
+		op.Interfaces = []string{"I"}
+		return op
+	}
+	for name, change := range map[string]func(*fsm.SetSlice){
+		"name":     func(op *fsm.SetSlice) { op.Files[3].Name = "E.ice" },
+		"text":     func(op *fsm.SetSlice) { op.Files[1].Text = "x" },
+		"included": func(op *fsm.SetSlice) { op.Files[1].Included = true },
+		"choice":   func(op *fsm.SetSlice) { op.Interfaces[0] = "J" },
+	} {
+		n, changed := nodeAt(fsm.Version12), base()
+		change(&changed)
+		n.mustAll(t, base())
+		before := n.View()
+		n.mustAll(t, changed)
+		if n.View().Digest() == before.Digest() {
+			t.Errorf("%s: the digest is unchanged", name)
+		}
+
+		n.revert(t, before.Index)
+		if diff := cmp.Diff(before.Slice, n.View().Slice); diff != "" {
+			t.Errorf("%s: after the revert (-want +got):\n%s", name, diff)
+		}
+	}
+}

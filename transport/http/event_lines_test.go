@@ -196,16 +196,21 @@ func TestStreamHasArgsInPlaceOfDataUnlessTheyCannotBeConverted(t *testing.T) {
 	w, _ := withSlice(t,
 		&api.Received{Topic: "A", Operation: "say", Data: []byte("}}"), Via: new("}}")},
 		&api.Received{Topic: "b.c", Subject: "b.c", Operation: "say", Data: []byte("\x08\x00\x00\x00\x01\x01\x01x"), Encapsulation: true},
+		&api.Received{Topic: "b.d", Operation: "say", Data: []byte("y")},
 		&api.Received{Topic: "A", Operation: "f", Data: []byte{}})
 	_, body, _ := w.Do(t, "GET", "/v1/events?topic=A&args=true", nil)
 	want := `{"subscribed":true}
 {"missed":2}
 {"event":{"topic":"A","operation":"say","cost":0,"context":null,"via":"}}","args":{"text":"}}"}}}
 {"event":{"topic":"b.c","subject":"b.c","operation":"say","cost":0,"context":null,"args":{"other":"x"}}}
+{"event":{"topic":"b.d","operation":"say","cost":0,"context":null,"args":{"other":"y"}}}
 {"event":{"topic":"A","operation":"f","cost":0,"context":null,"data":""},"undecoded":"operation \"f\": the Slice definitions have no operation \"f\""}
 {"error":{"kind":"internal","message":"over"}}`
 	if body != want {
 		t.Errorf("got\n%s\nwant\n%s", body, want)
+	}
+	if found := w.converter.Findings(); len(found) != 1 || found[0].Topic != "A" {
+		t.Errorf("the status has %v", found)
 	}
 
 	w.run(t, []step{

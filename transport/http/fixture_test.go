@@ -9,12 +9,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/fakenode"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
+	"floe/transport/typed"
 )
 
 func init() { floehttp.NewComplete = fakenode.NewServer }
@@ -63,9 +66,10 @@ const idleFigures = `,"state":"idle","offered":0,"delivered":0,"dropped":{},"que
 // fixture is a server with its fakes.
 type fixture struct {
 	apitest.Client
-	group  *apitest.Group
-	nodes  *nodes
-	server *floehttp.Server
+	group     *apitest.Group
+	nodes     *nodes
+	server    *floehttp.Server
+	converter *typed.Converter
 }
 
 func newFixture(t *testing.T, change ...func(*floehttp.Config)) *fixture {
@@ -75,6 +79,8 @@ func newFixture(t *testing.T, change ...func(*floehttp.Config)) *fixture {
 	for _, f := range change {
 		f(&config)
 	}
+	w.converter = typed.New(config.Cluster.View, hclog.NewNullLogger())
+	config.Converter = w.converter
 	w.server = fakenode.NewServer(config)
 	w.Handler = w.server.Handler()
 	return w

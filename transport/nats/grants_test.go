@@ -19,6 +19,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/delivery"
 	"floe/transport/native"
+	"floe/transport/typed"
 )
 
 // withEmptyGrant has, for each verb, an example and the response to a client whose grant permits nothing. A verb that
@@ -113,7 +114,7 @@ func serveWithGrants(b *testing.B, grants int) (address string) {
 	}
 	log := hclog.NewNullLogger()
 	s := New(Config{Node: "n1", Cluster: g, MaxPayload: 1 << 20, SendTimeout: time.Minute, Log: log, Audit: log,
-		Native: native.New(native.Config{Node: "n1", Cluster: g, Hub: delivery.New(delivery.Config{Cluster: g})})})
+		Converter: typed.New(g.View, log), Native: native.New(native.Config{Node: "n1", Cluster: g, Hub: delivery.New(delivery.Config{Cluster: g})})})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)

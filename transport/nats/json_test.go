@@ -89,6 +89,9 @@ func TestEachSubscriberGetsTheFormThatItsPrefixNames(t *testing.T) {
 		all.talk("", withHeader("HMSG a.b 1", say, "hi"))
 		literal.talk("", withHeader("HMSG $FLOE.JSON.a.b 1", say, `{"text":"hi"}`))
 		all.expectSilence()
+		if found := cluster.n1.server.config.Converter.Findings(); len(found) > 0 {
+			t.Errorf("the status has %v", found)
+		}
 	})
 }
 
@@ -279,6 +282,12 @@ func TestUnconvertedEventDelaysNoOtherAndIsSetAsideByRetry(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		virtual.Wait()
 		worker.expectSilence()
+		worker.talk("UNSUB 1|PING|", "PONG|")
+		for c := range n.server.open() {
+			if !c.client.AwaitsOnlyReplies() {
+				t.Error("the failed attempts still count as the worker's jobs")
+			}
+		}
 		if files := n.hub.FailedDir().Files(); len(files) != 1 || files[0].Events != 1 {
 			t.Errorf("set aside: %+v; the status has %v", files, n.hub.Findings())
 		}
@@ -330,7 +339,7 @@ func TestFrozenSubscribersOfLargeEventsDelayNoOtherAndLoseNothing(t *testing.T) 
 
 func TestManyJSONMessagesOfOneReadStayApart(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		const messages, doubles = 40, 4000 // together they exceed maxEncoded
+		const messages, doubles = 300, 2000 // those of a large read exceed maxEncoded
 		n := start(t, 0)
 		n.loadSlice()
 		sub := n.subscriber("$FLOE.JSON.a")

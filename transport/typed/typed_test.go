@@ -321,3 +321,30 @@ func TestStatusAdvisesALoadOnlyIfThatCanHelp(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeResultsReuseBuffersWithoutSharingThem(t *testing.T) {
+	s := newNode().load(definitions, "A").Session()
+	var events [][]byte
+	var wants []string
+	for i, count := range []int{2 * smallEvent, 600_000, 600_000, 600_000, 600_000, 600_000, 600_000} {
+		encaps, want := structs(count, byte(i))
+		events, wants = append(events, encaps), append(wants, want)
+	}
+	for _, i := range []int{0, 1, 2, 1, 0, 3, 4, 3} {
+		if convert(&s, "t", "many", events[i]) != wants[i] {
+			t.Errorf("event %d has other JSON", i)
+		}
+	}
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for _, encaps := range events[5:] {
+		if _, _, err := s.AppendJSON(nil, []byte("t"), []byte("many"), encaps); err != nil {
+			t.Fatal(err)
+		}
+	}
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > MaxJSON/2 {
+		t.Errorf("two more results have allocated %d bytes", allocated)
+	}
+}
