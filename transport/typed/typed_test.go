@@ -330,7 +330,7 @@ func TestLargeResultsReuseBuffersWithoutSharingThem(t *testing.T) {
 		encaps, want := structs(count, byte(i))
 		events, wants = append(events, encaps), append(wants, want)
 	}
-	for _, i := range []int{0, 1, 2, 1, 0, 3, 4, 3} {
+	for _, i := range []int{0, 1, 2, 1, 0, 3, 4, 3, 5, 6} {
 		if convert(&s, "t", "many", events[i]) != wants[i] {
 			t.Errorf("event %d has other JSON", i)
 		}
@@ -338,7 +338,7 @@ func TestLargeResultsReuseBuffersWithoutSharingThem(t *testing.T) {
 
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	for _, encaps := range events[5:] {
+	for _, encaps := range events[1:3] {
 		if _, _, err := s.AppendJSON(nil, []byte("t"), []byte("many"), encaps); err != nil {
 			t.Fatal(err)
 		}
