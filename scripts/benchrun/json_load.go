@@ -1,16 +1,11 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
-	"runtime"
 	"strconv"
-	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -51,16 +46,24 @@ func (l jsonLoad) run(ctx context.Context, b *bench, kind system) (sample, error
 		sinks := make([]*natsSink, l.subscribers)
 		for i := range sinks {
 			sinks[i] = new(natsSink)
-			if l.overHTTP {
-				err = l.follow(ctx, f.servers[0], sinks[i])
-			} else {
+			switch {
+			case l.overHTTP && l.asJSON:
+				err = countLines(ctx, f.servers[0], "args=true&topic="+weatherTopic, "args", sinks[i])
+			case l.overHTTP:
+				err = countLines(ctx, f.servers[0], "topic="+weatherTopic, "data", sinks[i])
+			default:
 				err = countMessages(f, name, kind.name == bridgePeer, sinks[i])
 			}
 			if err != nil {
 				return nil, err
 			}
 		}
-		return l.measure(ctx, b, f, sinks)
+		return measureDeliveries(ctx, f, sinks, l.events*l.subscribers, func() error {
+			if l.fromNATS {
+				return l.publishOverNATS(f)
+			}
+			return b.runTool(ctx, weatherPeer, "publish", f.servers[0].manager, weatherTopic, strconv.Itoa(l.events), strconv.Itoa(l.samples))
+		})
 	})
 }
 
@@ -104,51 +107,6 @@ func countMessages(f *natsFleet, name string, bridged bool, sink *natsSink) erro
 		return err
 	}
 	return errors.Join(sub.SetPendingLimits(-1, -1), conn.FlushTimeout(waitTimeout))
-}
-
-// follow counts the events of a stream until ctx is done.
-func (l jsonLoad) follow(ctx context.Context, s *server, sink *natsSink) error {
-	query, field := "", []byte(`"data":`)
-	if l.asJSON {
-		query, field = "&args=true", []byte(`"args":`)
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.http+"/v1/events?topic="+weatherTopic+query, nil)
-	if err != nil {
-		return err
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return err
-	}
-
-	lines := bufio.NewScanner(response.Body)
-	lines.Buffer(make([]byte, 256<<10), 1<<20)
-	lines.Scan() // confirms the subscription
-	go func() {
-		defer response.Body.Close()
-		for lines.Scan() {
-			if bytes.Contains(lines.Bytes(), field) {
-				sink.count.Add(1)
-			}
-		}
-	}()
-	return nil
-}
-
-func (l jsonLoad) measure(ctx context.Context, b *bench, f *natsFleet, sinks []*natsSink) (sample, error) {
-	runtime.GC() // the previous run must not affect this one
-	before, errBefore := f.cpu()
-	begin := time.Now()
-	var err error
-	if l.fromNATS {
-		err = l.publishOverNATS(f)
-	} else {
-		err = b.runTool(ctx, weatherPeer, "publish", f.servers[0].manager, weatherTopic, strconv.Itoa(l.events), strconv.Itoa(l.samples))
-	}
-	if err != nil {
-		return nil, err
-	}
-	return natsSample(ctx, f, sinks, float64(l.events*l.subscribers), begin, before, errBefore)
 }
 
 // encodedReport is a call of report in Ice's encoding.
