@@ -123,6 +123,7 @@ var stateFields = map[string]string{
 	"App.Name":              "snapshot digest restore",
 	"App.Node":              "snapshot digest restore",
 	"App.Serial":            "snapshot digest restore",
+	"App.Vacated":           "snapshot restore",
 	"View.Listeners":        "snapshot digest restore export",
 	"Distribution.Copy":     "snapshot restore",
 	"Distribution.Dead":     "snapshot digest restore",
@@ -280,6 +281,8 @@ func stateCommands() []fsm.Op {
 	return []fsm.Op{
 		fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 1, Addresses: map[string][]string{"peer": {"h:1"}},
 			Program: "devel", Supports: fsm.ProgramVersion, NonVoter: true, Away: true}},
+		fsm.RegisterApp{Name: "ended:4560", Control: []string{"10.0.0.2:4561", "ended:4561"}, Node: "n1", Time: 5},
+		fsm.VacateApps{Apps: []fsm.AppRef{{Name: "ended:4560", Serial: 3}}}, // the log index of its registration
 		fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "c9", Instance: "East", Addresses: []string{"h:1"}, Gateways: []string{"h:2"}}},
 		fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root"), Made: 1}},
 		fsm.SetToken{Token: fsm.Token{Name: "ci", Role: fsm.RoleRead, Hash: fsm.HashToken("ci"), Ends: 1 << 62}},
