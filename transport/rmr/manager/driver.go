@@ -140,6 +140,7 @@ func (d *driver) inputs() *inputs {
 	in.awaited, in.promptNeeded = d.waiters.Load() > 0, d.promptAcksNeeded.Load()
 	in.presentSince = m.cfg.Presence.Since()
 	in.standby = m.inStandby()
+	in.undeployed = len(in.app.Vacated) > 0 && m.wasUndeployed(in.view, in.app)
 	in.covered = lease.covers(in.view.Index, snapshotIndex)
 	return in
 }

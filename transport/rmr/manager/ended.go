@@ -36,9 +36,13 @@ func (s *session) refusedAtAllIPs() bool {
 	return s.dialer.vacated[first(s.control)] && !slices.ContainsFunc(s.control, mayRunAt)
 }
 
-// hasLeft reports whether the app has vacated an address, or is about to.
+// hasLeft reports whether the app has vacated an address, or is about to. An unregistered xApp also leaves its host names,
+// because its next process must keep its seed file.
 func (s *session) hasLeft(in *inputs, address string) bool {
-	return slices.Contains(in.app.Vacated, address) || !hasHostName(address) && s.shouldVacate(in)
+	if hasHostName(address) {
+		return s.cfg.isEndedXApp(in.view, in.app)
+	}
+	return slices.Contains(in.app.Vacated, address) || s.shouldVacate(in)
 }
 
 // vacateInterval is how long ended apps are collected before a commit. Each command copies the list of apps.

@@ -23,7 +23,7 @@ func isKnown(v *fsm.View, name string, control []string) bool {
 	return strings.HasPrefix(name, platformPrefix) || slices.ContainsFunc(endpoints, announced) || slices.ContainsFunc(control, listener)
 }
 
-// unwanted reports whether the session must not dial its app, which may have restarted on its seed file.
+// unwanted reports whether the session must forget its app instead of dialing it, as it may have restarted on its seed file.
 func (s *session) unwanted(in *inputs) bool {
 	if s.listenOnly {
 		return false
@@ -31,7 +31,7 @@ func (s *session) unwanted(in *inputs) bool {
 	if s.cfg.KnownOnly {
 		return !isKnown(in.view, s.name, s.control)
 	}
-	return len(in.app.Vacated) > 0 && s.cfg.isUnregisteredXApp(in.view, s.name, s.control)
+	return in.undeployed && s.cfg.isEndedXApp(in.view, in.app)
 }
 
 // noteUndeployed records the apps that have left the inventory between two views. Every node does so, because any may

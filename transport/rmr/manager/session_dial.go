@@ -95,7 +95,7 @@ func (s *session) dial(in *inputs) time.Duration {
 		return s.cfg.Redial
 	}
 	if s.hasLeft(in, address) {
-		s.onDialFailure(in, address, endedError{address})
+		s.onDialFailure(in, address, endedError{first(s.control)})
 		return 0
 	}
 	if err := s.knownStranger(address); err != nil {

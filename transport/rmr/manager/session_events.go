@@ -25,6 +25,7 @@ type inputs struct {
 	awaited      bool          // a caller is waiting for the app's acknowledgement
 	promptNeeded uint64        // see driver.promptAcksNeeded
 	standby      bool
+	undeployed   bool // the app has ended, and was in the RIC inventory earlier
 }
 
 // An event is a *tableRequest or one of the following types.

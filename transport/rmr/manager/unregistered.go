@@ -32,6 +32,11 @@ func (c *Config) isUnregisteredXApp(v *fsm.View, name string, control []string) 
 	return c.inRIC(v) && strings.Contains(name, xAppMark) && !isKnown(v, name, control)
 }
 
+// isEndedXApp reports whether a record is that of an unregistered xApp that has vacated its addresses.
+func (c *Config) isEndedXApp(v *fsm.View, a fsm.App) bool {
+	return len(a.Vacated) > 0 && c.isUnregisteredXApp(v, a.Name, a.Addresses())
+}
+
 // mustRegister reports whether an app's request has to be ignored until the app is known. It may wait for the resolver.
 func (m *Manager) mustRegister(v *fsm.View, name string, control []string) bool {
 	if !m.cfg.inRIC(v) || isKnown(v, name, control) {
@@ -67,7 +72,18 @@ func (m *Manager) ignore(name string, r tableRequest) {
 
 	kept := ignoredRequest{tableRequest: r, name: name, at: now, until: now.Add(2 * interval)}
 	m.ignored.Store(r.conn, kept)
-	m.serveIfKnown(m.cfg.Cluster.View(), kept) // the state may have changed during the lookup
+	v := m.cfg.Cluster.View() // the state may have changed during the lookup
+	m.serveIfKnown(v, kept)
+	m.forgetPredecessor(v, name)
+}
+
+// forgetPredecessor forgets an unregistered xApp that has ended, now that its next process requests. Until then the record
+// lets the status name an app that may only be cut off.
+func (m *Manager) forgetPredecessor(v *fsm.View, name string) {
+	if a, _ := v.App(name); m.cfg.isEndedXApp(v, a) {
+		op := fsm.ForgetApps{Apps: []fsm.AppRef{refOf(a)}, Reason: "it has restarted, and is not in the RIC inventory"}
+		m.spawn(func() { m.forget(name, op, m.cfg.Presence.Since()) })
+	}
 }
 
 // ignoredRequests yields the kept requests, and drops those whose connections a session has taken.

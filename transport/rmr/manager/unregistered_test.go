@@ -100,8 +100,52 @@ func TestUnregisteredXAppWithARecordIsServedUntilItEnds(t *testing.T) {
 
 		end(xapp)
 		end(pod)
+		wantStates(t, m, "pod-qp:4560 unreachable", xAppService+":4560 unreachable")
+
+		next := startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"), seeded)
+		time.Sleep(time.Minute)
+		wantRoute(t, next, "seed:1")
 		wantStates(t, m, "pod-qp:4560 unreachable")
-		wantRoute(t, startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"), seeded), "seed:1")
+	})
+}
+
+func TestUnregisteredXAppThatASidecarsRestartHasCutOffIsNamedUntilItIsAListener(t *testing.T) {
+	for name, nodeRestart := range map[string]bool{"at once": false, "after a node restart": true} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g, m := serveRoutes(t, resolving(xAppService, "10.0.0.1"))
+			a := startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"))
+			g.must(t, configureRIC)
+			restartSidecar(t, a)
+			if nodeRestart {
+				m.halt()
+				m = serve(t, g, resolving(xAppService, "10.0.0.1"))
+			}
+
+			g.load(t, "mse|100|-1|b:1")
+			time.Sleep(time.Minute)
+			wantRoute(t, a, "a:1")
+			wantStates(t, m, xAppService+":4560 unreachable")
+			wantWarning(t, m, xAppService+":4560 (floe routes listeners add "+kpiAddress+")")
+
+			g.must(t, fsm.ChangeListeners{Add: []string{kpiAddress}})
+			time.Sleep(15 * time.Second)
+			wantRoute(t, a, "b:1")
+			wantWarning(t, m, "")
+			wantChanges(t, g, a)
+			noFaults(t, a)
+		})
+	}
+}
+
+func TestUndeployedXAppIsForgottenWhenItEnds(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, m := serveRoutes(t, withRICFlag)
+		g.must(t, addE2T(xAppService+":4560"))
+		a := startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"))
+		g.must(t, inventory(derive.Change{Kind: derive.SetE2Ts}))
+		end(a)
+		wantStates(t, m)
+		wantWarning(t, m, "")
 	})
 }
 
