@@ -12,7 +12,7 @@ const ice38Suite = "ice38"
 
 func init() {
 	suites[ice38Suite] = suite{
-		usage: `scripts/bench ice38: the headline rows of ice and outage, compared with IceStorm 3.8
+		usage: `scripts/bench ice38: the headline rows of ice, ordered and outage, compared with IceStorm 3.8
   Needs Debian, whose packages it unpacks into out/ice38. The rows of outage need root.
 `,
 		rows:    ice38Rows,
@@ -23,7 +23,7 @@ func init() {
 var headlineRows = regexp.MustCompile(`^(1 publisher, .*, (oneway|ordered), 256 B|idle without topics|leader (killed|cut off))$`)
 
 func ice38Rows(o *options) []row {
-	return slices.DeleteFunc(slices.Concat(iceRows(o.seconds), outageRows(o)), func(r row) bool {
+	return slices.DeleteFunc(slices.Concat(iceRows(o.seconds), orderedRows(o.seconds), outageRows(o)), func(r row) bool {
 		return !headlineRows.MatchString(r.name)
 	})
 }

@@ -38,11 +38,12 @@ func topicProxy(ctx context.Context, s *server, topic string) (string, error) {
 // subscriberGroup holds the subscribers of a run. Each is a separate process.
 type subscriberGroup []*child
 
-func subscribe(ctx context.Context, s *server, topic, mode string, n int) (subscriberGroup, error) {
+func subscribe(ctx context.Context, s *server, topic, mode string, n int, options ...string) (subscriberGroup, error) {
+	args := []string{"subscribe", "--manager", s.manager, "--topic", topic, "--mode", mode, "--print", "summary", "--until-eof"}
+	args = append(args, options...)
 	var all subscriberGroup
 	for range n {
-		c, err := startChild(icepeer, "subscribe", "--manager", s.manager, "--topic", topic, "--mode", mode,
-			"--print", "summary", "--until-eof")
+		c, err := startChild(icepeer, args...)
 		if err != nil {
 			return nil, errors.Join(err, all.close())
 		}
@@ -104,7 +105,12 @@ func publish(ctx context.Context, s *server, topic string, l load) (publishResul
 		return publishResult{}, err
 	}
 	defer c.stop()
-	if err := c.wait(ctx, secondsToDuration(l.seconds)+waitTimeout); err != nil {
+	return awaitPublisher(ctx, c, secondsToDuration(l.seconds)+waitTimeout)
+}
+
+// awaitPublisher waits for "icepeer publish" to exit, and returns its result.
+func awaitPublisher(ctx context.Context, c *child, limit time.Duration) (publishResult, error) {
+	if err := c.wait(ctx, limit); err != nil {
 		return publishResult{}, err
 	}
 	line, err := c.waitLine(ctx, "published")

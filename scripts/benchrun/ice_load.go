@@ -39,7 +39,9 @@ type load struct {
 	size                    int     // bytes of an event's body
 	rate                    float64 // events per second, all publishers together; 0 means unlimited
 	seconds                 float64
-	count                   int // if not 0, each publisher stops early after this many events
+	count                   int    // if not 0, each publisher stops early after this many events
+	transport               string // of the subscribers: tcp, ssl or ws; empty means tcp
+	placement               placement
 }
 
 // publisherMode returns "batch" for a batch load and "oneway" for all others. Publishers never wait for replies, so
@@ -74,7 +76,16 @@ func (l load) run(ctx context.Context, b *bench, kind system) (sample, error) {
 // withServers starts new servers and the load's subscribers, calls measure, and then stops them.
 func (l load) withServers(ctx context.Context, b *bench, kind system,
 	measure func(*fleet, subscriberGroup) (sample, error)) (s sample, err error) {
-	f, err := b.launch(ctx, kind, l.servers())
+	kind, options, err := b.overTransport(kind, l.transport)
+	if err != nil {
+		return nil, err
+	}
+
+	var f *fleet
+	err = l.placement.servers.pin(func() (err error) {
+		f, err = b.launch(ctx, kind, l.servers())
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +94,12 @@ func (l load) withServers(ctx context.Context, b *bench, kind system,
 	if err != nil {
 		return nil, err
 	}
-	subscribers, err := subscribe(ctx, to, topic, l.mode, l.subscribers)
+
+	var subscribers subscriberGroup
+	err = l.placement.subscribers.pin(func() (err error) {
+		subscribers, err = subscribe(ctx, to, topic, l.mode, l.subscribers, options...)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +134,11 @@ func (l load) measure(ctx context.Context, f *fleet, subscribers subscriberGroup
 	if err != nil {
 		return nil, err
 	}
-	out, err := publish(ctx, f.servers[0], "from", l)
+	var out publishResult
+	err = l.placement.publishers.pin(func() (err error) {
+		out, err = publish(ctx, f.servers[0], "from", l)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

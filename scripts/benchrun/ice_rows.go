@@ -31,7 +31,6 @@ var (
 	throughputMetrics = []metric{delivered, cpuEvent, loss, peak, cores}
 	onewayTable       = &table{title: "Oneway subscribers", metrics: throughputMetrics, noteClientLimit: true}
 	batchTable        = &table{title: "Batch subscribers", metrics: throughputMetrics, noteClientLimit: true}
-	orderedTable      = &table{title: "Ordered subscribers", metrics: throughputMetrics, noteClientLimit: true}
 	latencyTable      = &table{title: "Latency at a fixed rate", metrics: []metric{p50, p99, cpuEvent, loss}}
 	createTable       = &table{title: "Creating topics", metrics: []metric{creates}}
 	idleTable         = &table{title: "An idle server", metrics: []metric{memory, idleCPU}}
@@ -39,14 +38,14 @@ var (
 
 	// eventTables are those to whose rows --floe-flags applies.
 	eventTables = []*table{
-		onewayTable, batchTable, orderedTable, latencyTable, burstTable, backlogTable, stalledTable, diskTable,
+		onewayTable, batchTable, latencyTable, burstTable, backlogTable, stalledTable, diskTable,
 	}
 )
 
 // iceRows returns all Ice rows in table order. seconds is how long the publishers run.
 func iceRows(seconds float64) []row {
 	var all []row
-	for _, mode := range []string{"oneway", "batch", "ordered"} {
+	for _, mode := range []string{"oneway", "batch"} {
 		for _, s := range topologies {
 			sizes := []int{16, 256, 4096}
 			if mode == "oneway" && s == oneToOne {

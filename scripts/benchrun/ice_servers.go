@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"floe/transport/certs"
 )
 
 // stormRelease is a release of IceStorm.
@@ -30,14 +32,18 @@ func (r stormRelease) icebox() string { return filepath.Join(r.bin, "icebox") }
 
 // system returns a system of stock IceStorm servers. They have no message size limit, because IceStorm forwards all
 // events that wait for a link in one message, and loses them if the receiver refuses it.
-func (r stormRelease) system(name string) system {
+func (r stormRelease) system(name string, properties ...string) system {
 	path := os.Getenv("PATH")
 	if r.bin != "" {
 		path = r.bin + ":" + path
 	}
-	return system{name: name, release: r, start: func(ctx context.Context, dir string) (*server, error) {
-		c, err := startChild("env", "PATH="+path, filepath.Join("scripts", "peers", "icestorm"),
-			"--until-eof", "--dir", dir, "Ice.MessageSizeMax=0")
+	withSSL := func(files certs.Files) system {
+		return r.system(name, slices.Concat(properties, sslProperties(files))...)
+	}
+	return system{name: name, release: r, withSSL: withSSL, start: func(ctx context.Context, dir string) (*server, error) {
+		script := filepath.Join("scripts", "peers", "icestorm")
+		args := []string{"PATH=" + path, script, "--until-eof", "--dir", dir, "Ice.MessageSizeMax=0"}
+		c, err := startChild("env", append(args, properties...)...)
 		if err != nil {
 			return nil, err
 		}
@@ -73,8 +79,11 @@ func floe(binary string, flags ...string) system { return floeUnder(nil, binary,
 
 // floeUnder is like floe, with a wrapper command that executes the node in its own process.
 func floeUnder(wrapper []string, binary string, flags ...string) system {
-	flags = append([]string{"--log-level", "warn"}, flags...)
-	return system{name: "floe", start: func(ctx context.Context, dir string) (*server, error) {
+	withSSL := func(files certs.Files) system {
+		ssl := []string{"--ice-tls-ca", files.CA, "--ice-tls-cert", files.Cert, "--ice-tls-key", files.Key}
+		return floeUnder(wrapper, binary, slices.Concat(flags, ssl)...)
+	}
+	return system{name: "floe", withSSL: withSSL, start: func(ctx context.Context, dir string) (*server, error) {
 		nodes, err := localNodes(dir, 1, iceSuite)
 		if err != nil {
 			return nil, err
@@ -82,7 +91,7 @@ func floeUnder(wrapper []string, binary string, flags ...string) system {
 		n := nodes[0]
 		n.id, n.dir = "", dir
 		begin := time.Now()
-		s, err := startServer(n, slices.Concat(wrapper, n.floeCommand(binary, flags...)))
+		s, err := startServer(n, slices.Concat(wrapper, n.floeCommand(binary, "--log-level", "warn"), flags))
 		if err != nil {
 			return nil, err
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -175,15 +176,18 @@ func (s *natsSink) receive(m *nats.Msg) {
 	}
 }
 
-// natsProbe returns nil once every subscriber has received an empty probe event. Until then it publishes another probe
-// and returns an error.
+// natsProbe returns nil once every subscriber has received an empty probe event. Until then it returns an error, and
+// publishes a probe for each subscriber, because a probe reaches only one member of a queue group.
 func natsProbe(conn *nats.Conn, subject string, sinks []*natsSink) error {
-	for _, s := range sinks {
-		if !s.probed.Load() {
-			return errors.Join(errors.New("a subscriber has not received the probe"), conn.Publish(subject, nil))
+	if !slices.ContainsFunc(sinks, func(s *natsSink) bool { return !s.probed.Load() }) {
+		return nil
+	}
+	for range sinks {
+		if err := conn.Publish(subject, nil); err != nil {
+			return err
 		}
 	}
-	return nil
+	return errors.New("a subscriber has not received the probe")
 }
 
 // natsDrain waits for the expected events, and returns how many arrived and when the last one did.

@@ -20,7 +20,10 @@ const (
 
 // standalone lists the suites whose blocks state their own origin. Each can be rendered without the others, and the
 // others without it.
-var standalone = []string{equalSuite, natsSuite, jsonSuite, interfacesSuite, rmrSuite, "scale", linksSuite, groupsSuite, "changes", "outage"}
+var standalone = []string{
+	orderedSuite, graphSuite, queuesSuite,
+	equalSuite, natsSuite, jsonSuite, interfacesSuite, rmrSuite, "scale", linksSuite, groupsSuite, "changes", "outage",
+}
 
 // errIncomplete is returned if rows lack results. A page without them could hide where floe is behind.
 var errIncomplete = errors.New("nothing was written, because these rows have no result")

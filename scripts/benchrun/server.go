@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"floe/transport/certs"
 )
 
 // nodeConfig holds the identity, data directory and listener addresses of one server. An address is HOST:PORT, "off",
@@ -94,6 +96,8 @@ type system struct {
 	release stormRelease // if the system is IceStorm
 	// start starts a server with its data in dir, and waits until it is ready. Only the Ice suites set it.
 	start func(ctx context.Context, dir string) (*server, error)
+	// withSSL returns the same system with a certificate for Ice. It is set if start is.
+	withSSL func(certs.Files) system
 }
 
 // freeAddresses returns n addresses on 127.0.0.1 whose ports are currently free for both TCP and UDP.
