@@ -83,17 +83,21 @@ func (b *batch) reset() {
 
 func (b *batch) full() bool { return b.size >= b.fullAt }
 
+// vectored reports whether the connection can write several buffers at once. Otherwise buf holds the complete batch.
+func (b *batch) vectored() bool { return b.conn.address.kind == proto.EndpointTCP }
+
 // addGrowth adds to size the bytes that were appended to buf since its length was n.
 func (b *batch) addGrowth(n int) { b.size += len(b.buf) - n }
 
-// tail appends an event's tail: its operation, mode, context and parameters.
-func (b *batch) tail(tail []byte) {
+// tail appends an event's tail: its operation, mode, context and parameters. It returns the size of what it did not copy.
+func (b *batch) tail(tail []byte) (notCopied int) {
 	b.size += len(tail)
-	if len(tail) < largeTail {
+	if len(tail) < largeTail || !b.vectored() {
 		b.buf = append(b.buf, tail...)
-		return
+		return 0
 	}
 	b.segments = append(b.segments, segment{to: len(b.buf)}, segment{tail: tail})
+	return len(tail)
 }
 
 // request appends one event as a request.
@@ -113,8 +117,7 @@ func requestSize(target []byte, ev *delivery.Event) int {
 // forwardRequest appends a call of TopicLink.forward with the events in b.forward.
 func (b *batch) forwardRequest(id int32, target []byte, context proto.Context) {
 	n := len(b.buf)
-	vectored := b.conn.address.kind == proto.EndpointTCP // the others would copy the batch to flatten it
-	if vectored && slices.ContainsFunc(b.forward, hasLargeParameters) {
+	if b.vectored() && slices.ContainsFunc(b.forward, hasLargeParameters) {
 		b.size += b.appendForwardInPlace(id, target, context)
 	} else {
 		b.buf = proto.AppendForward(b.buf, id, target, context, b.forward)

@@ -72,8 +72,14 @@ func TestBatchReportCountsOnlyCompleteMessages(t *testing.T) {
 
 // A batch contains the same bytes whether tails are copied or written in place.
 func TestBatchEncodesCopiedAndLargeTailsAlike(t *testing.T) {
+	for _, kind := range []proto.EndpointType{proto.EndpointTCP, proto.EndpointSSL, proto.EndpointWS, proto.EndpointUDP} {
+		checkBatchEncoding(t, kind)
+	}
+}
+
+func checkBatchEncoding(t *testing.T, kind proto.EndpointType) {
 	target := proto.AppendTarget(nil, proto.Identity{Name: "s"}, "")
-	b := &batch{}
+	b := &batch{conn: &conn{address: address{kind: kind}}}
 	var want []byte
 	for i, size := range []int{1, largeTail + 5, 10, 20, largeTail, largeTail - 1} {
 		ev := &delivery.Event{Tail: bytes.Repeat([]byte{byte(i + 1)}, size)}
@@ -99,7 +105,10 @@ func TestBatchEncodesCopiedAndLargeTailsAlike(t *testing.T) {
 	for _, piece := range b.slices() {
 		got = append(got, piece...)
 	}
-	if !bytes.Equal(got, want) || !bytes.Equal(b.flatten(), want) {
-		t.Error("the batch's bytes differ from the expected encoding")
+	if !bytes.Equal(got, want) {
+		t.Errorf("endpoint type %d: the batch's bytes differ from the expected encoding", kind)
+	}
+	if inOneBuffer := bytes.Equal(b.buf, want); inOneBuffer == (kind == proto.EndpointTCP) {
+		t.Errorf("endpoint type %d: in one buffer: %t, want that for all but tcp", kind, inOneBuffer)
 	}
 }

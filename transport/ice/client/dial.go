@@ -51,6 +51,9 @@ func (c *Client) dial(a address) (*conn, error) {
 		return nil, fmt.Errorf("connect to %s: %w", a.hostPort(), cmp.Or(err, ErrClosed))
 	}
 	nc.SetDeadline(time.Time{})
+	if a.kind != proto.EndpointTCP && a.kind != endpointPeer { // TLS and WebSocket serialize their writes
+		progress.useRawCalls()
+	}
 	progress.owner = newConn(c, a, raw, nc)
 	return progress.owner, nil
 }

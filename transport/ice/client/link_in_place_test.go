@@ -39,7 +39,7 @@ func TestForwardRequestHasTheSameBytesAndCopiesNoLargeParametersOverTCP(t *testi
 		b := &batch{conn: &conn{address: address{kind: kind}}, forward: events}
 		b.forwardRequest(1, target, context)
 		b.forwardRequest(2, target, context)
-		if !bytes.Equal(b.flatten(), want) {
+		if !bytes.Equal(bytes.Join(b.slices(), nil), want) {
 			t.Errorf("endpoint type %d: the messages differ from those of AppendForward", kind)
 		}
 		wantEqual(t, []int{b.entries[0].end, b.entries[1].end}, []int{len(first), len(want)})

@@ -99,10 +99,7 @@ func (b *batch) batchRequest(target []byte) {
 	for _, ev := range b.events {
 		b.buf = append(b.buf, target...)
 		b.size += len(target)
-		b.tail(ev.Tail)
-		if len(ev.Tail) >= largeTail {
-			notCopied += len(ev.Tail)
-		}
+		notCopied += b.tail(ev.Tail)
 	}
 	b.buf = proto.EndBatch(b.buf, start, len(b.events), notCopied)
 	for _, ev := range b.events {

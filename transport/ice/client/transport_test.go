@@ -86,8 +86,12 @@ func TestDeliveryOverTLSAndWebSocket(t *testing.T) {
 		}},
 	}
 	for _, test := range tests {
-		memnet.Run(t, fmt.Sprint(test.kind), func(t *testing.T) {
-			s := serverOn(t, func(l net.Listener) net.Listener { return wrapped{l, test.wrap} })
+		deliver := func(t *testing.T) {
+			l, err := memnet.For(t).Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			s := serve(t, wrapped{l, test.wrap})
 			endpoint := s.endpoint()
 			endpoint.Type, endpoint.Resource = test.kind, "/chat"
 			st := newFixture(t, Config{TLS: func() *tls.Config { return &tls.Config{RootCAs: pool} }}, delivery.Config{})
@@ -95,7 +99,9 @@ func TestDeliveryOverTLSAndWebSocket(t *testing.T) {
 			st.publish(names(100)...)
 			st.publish(strings.Repeat("x", 100_000))
 			eventually(t, "101 arrive", func() bool { return st.receiver().Delivered == 101 })
-		})
+		}
+		memnet.Run(t, fmt.Sprint(test.kind), deliver)
+		t.Run(fmt.Sprint(test.kind, " on a socket"), deliver)
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 	"os"
 	"time"
 
-	"slices"
-
 	"floe/transport/ice/proto"
 	"floe/transport/internal/monotime"
 	"floe/transport/socket"
@@ -92,6 +90,9 @@ func (c *conn) Flush() {
 	c.signal()
 }
 
+// Wake implements [delivery.Flusher].
+func (c *conn) Wake() { c.signal() }
+
 // push writes as much of b as possible without blocking, and leaves the rest in c.partial.
 func (c *conn) push(b *batch) {
 	n, err := c.direct.Push(b.slices())
@@ -144,7 +145,7 @@ func (c *conn) flush(b *batch, sent int) {
 	case proto.EndpointTCP:
 		n, err = writeAll(c.raw, c, socket.Rest(b.slices(), sent), c.timeout(c.client.config.Timeouts.Stall))
 	default:
-		n, err = c.nc.Write(b.flatten())
+		n, err = c.nc.Write(b.buf)
 	}
 	c.finishWrite(b, sent+n, err)
 }
@@ -198,10 +199,36 @@ type progressConn struct {
 	net.Conn
 	timeout time.Duration
 	owner   *conn
+	direct  *socket.Conn // if set, Conn is the same
+	vector  [1][]byte    // scratch space
 }
 
-func (s progressConn) Write(p []byte) (int, error) {
-	return writeAll(s.Conn, s.owner, net.Buffers{p}, s.timeout)
+// useRawCalls makes s access the socket as a plain TCP connection does. Ordinary system calls and write deadlines wake
+// the runtime's threads, which is much of the cost of a single event. Writes must not overlap afterwards.
+func (s *progressConn) useRawCalls() {
+	if s.direct = socket.Wrap(s.Conn); s.direct != nil {
+		s.Conn = s.direct
+	}
+}
+
+func (s *progressConn) Write(p []byte) (int, error) {
+	pushed, err := s.push(p)
+	if err != nil || pushed == len(p) {
+		return pushed, err
+	}
+
+	n, err := writeAll(s.Conn, s.owner, net.Buffers{p[pushed:]}, s.timeout)
+	return pushed + n, err
+}
+
+// push writes as much of p as it can without blocking.
+func (s *progressConn) push(p []byte) (int, error) {
+	if s.direct == nil {
+		return 0, nil
+	}
+	s.vector[0] = p
+	defer clear(s.vector[:])
+	return s.direct.Push(s.vector[:])
 }
 
 // writeControl writes a message that is not part of a batch.
@@ -254,24 +281,15 @@ func (c *conn) sendClose(readEnded <-chan struct{}) {
 
 // sendDatagrams sends each message as one datagram. Delivery is best effort, so network errors are ignored.
 func (c *conn) sendDatagrams(b *batch) (int, error) {
-	whole := b.flatten()
 	from := 0
 	for _, e := range b.entries {
 		if e.end == from {
 			continue // the entry is part of the previous message
 		}
-		if _, err := c.nc.Write(whole[from:e.end]); errors.Is(err, net.ErrClosed) {
+		if _, err := c.nc.Write(b.buf[from:e.end]); errors.Is(err, net.ErrClosed) {
 			return from, err
 		}
 		from = e.end
 	}
 	return b.size, nil
-}
-
-// flatten returns the batch as one slice.
-func (b *batch) flatten() []byte {
-	if len(b.segments) == 0 {
-		return b.buf
-	}
-	return slices.Concat(b.slices()...)
 }
