@@ -28,6 +28,8 @@ func (s *promptSender) Ready(b *Burst) {
 	}
 }
 
+func (s *promptSender) Wake() { s.Flush() }
+
 func (s *promptSender) Flush() {
 	for more := true; more; more = !s.r.Rest() {
 		s.events = s.r.Take(s.events[:0], 256, 32<<10)

@@ -137,9 +137,16 @@ type truncatedError struct {
 func (e *truncatedError) Error() string { return e.text }
 func (e *truncatedError) Unwrap() error { return e.err }
 
-// Flusher is a connection with pending output. Flush writes as much as it can without blocking, and leaves the rest to
-// the connection's own goroutine.
-type Flusher interface{ Flush() }
+// Flusher is a connection with pending output. Neither method may block.
+type Flusher interface {
+	// Flush writes as much as it can, and leaves the rest to the connection's own goroutine.
+	Flush()
+	// Wake leaves all writing to the connection's own goroutine.
+	Wake()
+}
+
+// busyFlushes is the number of connections that a busy [Burst] writes to on its own goroutine.
+const busyFlushes = 16
 
 // Burst collects the connections that got output while a protocol adapter processed one read. The adapter's goroutine
 // then writes to each of them once, with [Burst.Flush]. That avoids waking another goroutine, which costs more than
@@ -147,7 +154,8 @@ type Flusher interface{ Flush() }
 //
 // The zero value is ready for use by one goroutine. With a nil *Burst, each connection wakes its own goroutine.
 type Burst struct {
-	due []Flusher
+	due  []Flusher
+	busy bool
 
 	// For durable topics; see Accepted.
 	last               admission
@@ -163,13 +171,23 @@ func (b *Burst) Later(f Flusher) bool {
 	return true
 }
 
+// SetBusy records whether more input is waiting behind the read that is being processed. Writing to many connections
+// would delay that input, and each write would carry little: in a large queue group, about one message. So while b is
+// busy, Flush wakes all but the first few connections, whose output accumulates until their goroutines run. Without
+// waiting input nothing accumulates, and waking them would only cost more.
+func (b *Burst) SetBusy(busy bool) { b.busy = busy }
+
 // Flush flushes the collected connections.
 func (b *Burst) Flush() {
 	b.unstarted.Start()
 	b.unstarted = backlog.Ticket{}
 	for i, f := range b.due {
 		b.due[i] = nil
-		f.Flush()
+		if b.busy && i >= busyFlushes {
+			f.Wake()
+		} else {
+			f.Flush()
+		}
 	}
 	b.due = b.due[:0]
 }

@@ -8,12 +8,7 @@ import (
 
 // Writer is the connection of a [Client]. Neither method may block. After each call, the connection must call
 // [Client.Take] until that returns nothing.
-type Writer interface {
-	// Flush may write on the caller's goroutine.
-	delivery.Flusher
-	// Wake leaves the writing to another goroutine.
-	Wake()
-}
+type Writer = delivery.Flusher
 
 // Client is a connection that publishes and subscribes by subject. All its subscriptions share one queue. Only the
 // connection's reader may call CheckPublish, Expect, Publish, HasReceipts, Store, Answer, Commit, Flush, Subscribe,

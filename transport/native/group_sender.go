@@ -67,14 +67,17 @@ func (s *groupSender) Ready(b *delivery.Burst) {
 		return
 	}
 	if !b.Later(s) {
-		go s.flush(ownGoroutine)
+		s.Wake()
 	}
 }
+
+// Wake implements [delivery.Flusher].
+func (s *groupSender) Wake() { go s.flush(ownGoroutine) }
 
 // Flush implements [delivery.Flusher]. Its caller has a connection to serve, so it does not wait for the disk.
 func (s *groupSender) Flush() {
 	if s.needsDisk() {
-		go s.flush(ownGoroutine)
+		s.Wake()
 		return
 	}
 	s.flush(onConnection)

@@ -80,6 +80,12 @@ func (s *sender) Flush() {
 	}
 }
 
+// Wake implements [delivery.Flusher].
+func (s *sender) Wake() {
+	s.due.Store(false)
+	s.queue.wake.Notify()
+}
+
 // canSendNow reports whether the held batch is a single frame that the stream accepts without blocking.
 func (s *sender) canSendNow() bool {
 	if len(s.held.items) != 1 || s.held.missed > 0 {

@@ -132,6 +132,7 @@ func (c *conn) read() {
 	var b []byte
 	for err := error(nil); err == nil; {
 		b, err = in.Read(c.in, b)
+		c.client.Burst().SetBusy(in.Filled())
 		c.pings.Store(0)
 		c.refreshGrant()
 		var violation error

@@ -14,6 +14,8 @@ const (
 	// blockingSize is the most that is kept between messages if the reader cannot report that it is idle. It holds a
 	// TLS record.
 	blockingSize = 32 << 10
+	// fullRecord is the payload of a full TLS record, which is the most that a read of a TLS connection returns.
+	fullRecord = 16 << 10
 	// shrinkAfter is the number of consecutive short reads after which reads get less space.
 	shrinkAfter = 8
 )
@@ -36,6 +38,7 @@ type Buffer struct {
 	data   []byte  // the bytes that the caller has yet to consume, at the start of memory
 	size   int     // the size of memory during a read
 	short  int     // the number of consecutive reads that used little of it
+	filled bool    // see Filled
 
 	// These are bound once, so that a read does not allocate.
 	onSpace func() []byte
@@ -54,15 +57,20 @@ func (b *Buffer) Read(r io.Reader, rest []byte) ([]byte, error) {
 	}
 	var n int
 	var err error
-	if lazy, ok := r.(lazyReader); ok {
+	lazy, isLazy := r.(lazyReader)
+	if isLazy {
 		n, err = lazy.ReadLazily(b.onSpace, b.onIdle)
 	} else {
 		b.size = min(b.size, max(blockingSize, fit(2*len(b.data))))
 		n, err = r.Read(b.space())
 	}
 	b.data = b.data[:len(b.data)+n]
+	b.filled = len(b.data) == b.size || !isLazy && n == fullRecord
 	return b.data, err
 }
+
+// Filled reports whether the last read returned as much as it could, so that more input is probably waiting.
+func (b *Buffer) Filled() bool { return b.filled }
 
 // adapt sets the size of the next read from the last one, of which rest bytes were not consumed.
 func (b *Buffer) adapt(rest int) {

@@ -62,3 +62,38 @@ func TestBufferKeepsUnconsumedBytesAndLittleElse(t *testing.T) {
 		}
 	}
 }
+
+// burstReader returns at most one piece with each read.
+type burstReader struct{ piece int }
+
+func (r burstReader) Read(b []byte) (int, error) { return min(len(b), r.piece), nil }
+
+type lazyBurstReader struct{ burstReader }
+
+func (r lazyBurstReader) ReadLazily(space func() []byte, _ func()) (int, error) {
+	return r.Read(space())
+}
+
+func TestFilledReportsOnlyReadsThatCouldReturnNoMore(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		reader io.Reader
+		want   bool
+	}{
+		{"small messages", lazyBurstReader{burstReader{256}}, false},
+		{"single messages that outgrew the first buffer", lazyBurstReader{burstReader{fullRecord}}, false},
+		{"a flood", lazyBurstReader{burstReader{1 << 20}}, true},
+		{"short TLS records", burstReader{fullRecord - 1}, false},
+		{"full TLS records", burstReader{fullRecord}, true},
+	} {
+		b := Buffer{Busy: 64 << 10}
+		for range 10 { // the buffer settles at a size
+			if _, err := b.Read(tt.reader, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := b.Filled(); got != tt.want {
+			t.Errorf("%s: Filled() = %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}
