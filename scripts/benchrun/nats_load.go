@@ -187,7 +187,8 @@ func natsProbe(conn *nats.Conn, subject string, sinks []*natsSink) error {
 			return err
 		}
 	}
-	return errors.New("a subscriber has not received the probe")
+	err := conn.FlushTimeout(waitTimeout) // or waiting probes would delay the measured events
+	return errors.Join(errors.New("a subscriber has not received the probe"), err)
 }
 
 // natsDrain waits for the expected events, and returns how many arrived and when the last one did.
