@@ -69,3 +69,25 @@ func TestPublisherWritesOnlyWhatCannotBlock(t *testing.T) {
 		}
 	})
 }
+
+func TestWakeLeavesOneMessageToTheSenderAndTheNextToThePublisher(t *testing.T) {
+	near, far := newStreams()
+	s := &sender{stream: &gatedStream{stream: near, open: true}, queue: newAlone(Config{}).newQueue(delivery.Owner{}, new(atomic.Uint64))}
+	put := func(b *delivery.Burst) {
+		bundle := envelope{}.bundle([]Msg{{Data: []byte("x")}})
+		defer bundle.Release()
+		s.put(item{1, bundle}, 0, b)
+	}
+
+	put(new(delivery.Burst))
+	s.Wake()
+	if len(s.queue.wake) != 1 || len(far.in) != 0 {
+		t.Fatalf("%d wake-ups and %d frames, want only a wake-up", len(s.queue.wake), len(far.in))
+	}
+	<-s.queue.wake
+
+	put(new(delivery.Burst))
+	if len(s.queue.wake) != 0 {
+		t.Error("the next message woke the sender instead of waiting for its burst")
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
@@ -133,4 +134,34 @@ func TestFailedConnectionIsReset(t *testing.T) {
 	if _, err := io.ReadAll(nc); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the old connection ended with %v, want a reset", err)
 	}
+}
+
+func TestBusyBurstReachesEveryConnection(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		st := newFixture(t, Config{}, delivery.Config{})
+		var servers []*server
+		for i := range 40 {
+			s := newServer(t)
+			st.group.subscribe(fmt.Sprint("s", i), proxyTo(proto.Oneway, s.endpoint()))
+			servers = append(servers, s)
+		}
+		allHave := func(events int) func() bool {
+			return func() bool {
+				return !slices.ContainsFunc(servers, func(s *server) bool { return len(s.executed()) != events })
+			}
+		}
+		st.publish("first")
+		eventually(t, "all are connected", allHave(1))
+		virtual.Wait()
+
+		var b delivery.Burst
+		b.SetBusy(true)
+		st.Topic("a").Publish(event("second"), &b)
+		b.Flush()
+		virtual.Wait()
+
+		if !allHave(2)() {
+			t.Error("a subscriber lacks the second event")
+		}
+	})
 }
