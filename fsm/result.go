@@ -95,6 +95,8 @@ const (
 	// ErrForgotten means that a command arrived after the result of another copy may have been evicted. Whether such a
 	// copy was applied is unknown. From [Version6] on, the result's Index is that of the refused copy.
 	ErrForgotten topics.Kind = "outcome unknown: repeated too late"
+	// ErrReserved means that the subject of a topic begins with the prefix of JSON.
+	ErrReserved topics.Kind = "reserved topic name"
 )
 
 // displayTexts has plainer wording for some kinds, whose own values are stored and cannot change.

@@ -22,13 +22,8 @@ const (
 	maxSliceName = 255
 )
 
-// Reasons for refusing Slice definitions, and the topics that would clash with them.
-const (
-	// ErrSlice means that the definitions break a limit, or that a file's name is invalid.
-	ErrSlice topics.Kind = "invalid Slice definitions"
-	// ErrReserved means that the subject of a topic begins with [subject.JSONPrefix].
-	ErrReserved topics.Kind = "reserved topic name"
-)
+// ErrSlice means that Slice definitions break a limit, or that a file's name is invalid.
+const ErrSlice topics.Kind = "invalid Slice definitions"
 
 // Slice holds the Slice definitions by which nodes convert typed events to and from JSON. It is immutable. The state
 // machine does not parse it: the node that receives a load does, before it proposes it.

@@ -17,7 +17,7 @@ import (
 const maxEncoded = 256 << 10
 
 var (
-	errJSONReply   = errors.New("a reply subject cannot begin with " + subject.JSONPrefix)
+	errJSONReply   = errors.New("a reply subject cannot have the prefix " + subject.JSONPrefix + " of JSON")
 	errJSONSubject = errors.New("a subject must follow " + subject.JSONPrefix + ", and not one of floe's own")
 )
 
