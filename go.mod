@@ -7,6 +7,7 @@ require (
 	github.com/KimMachineGun/automemlimit v1.0.2 // reads the cgroup memory limit, for the soft limit and the default of --queue-memory
 	github.com/anishathalye/porcupine v1.3.1 // tests: judges recorded histories for linearizability
 	github.com/dustin/go-humanize v1.1.0 // parses and prints sizes
+	github.com/go-json-experiment/json v1.27.2 // encoding/json/v2 for Go 1.26: decodes a request body in one pass
 	github.com/gobwas/ws v1.6.1 // WebSocket handshakes and frames; lets many frames share one write
 	github.com/golang/snappy v1.0.0 // parts of large route tables in the log; small, fast, without dependencies
 	github.com/google/btree v1.1.3 // topics in copy-on-write trees that readers share; memberlist has it anyway
@@ -30,6 +31,7 @@ require (
 	github.com/prometheus/procfs v0.22.0 // finds the mapping of the program's code
 	github.com/rogpeppe/go-internal v1.16.0 // tests: testscript, command line sessions as files
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // tests: validates responses against them
+	github.com/segmentio/asm v1.2.1 // base64 and checks for ASCII with vector instructions, for event streams
 	github.com/spf13/cobra v1.10.2 // subcommands, help and completion
 	github.com/spf13/pflag v1.0.10 // cobra's flags, whose values floe checks itself
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // encrypted PEM keys for IceSSL

@@ -2,16 +2,17 @@ package http
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
+	"reflect"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	jsonv1 "github.com/go-json-experiment/json/v1"
 
 	"floe/routing"
 	"floe/transport/http/api"
@@ -55,13 +56,16 @@ func decodeJSON(text []byte, limit jsonLimit, into any) error {
 			"an array or object in the request body has %d items, over the limit of %d", shape.Items, limit.items)
 	case shape.Fields > maxFields:
 		return fmt.Errorf("it has more than %d fields", maxFields)
-	case !utf8.Valid(text): // the decoder would silently substitute U+FFFD
-		return errors.New("it is not UTF-8")
-	case hasLoneSurrogate(text):
-		return errors.New(`a \u escape is an unpaired surrogate`)
+	case len(bytes.TrimSpace(text)) == 0:
+		return errors.New("it is empty, but must be a JSON object")
 	}
-	return decodeBody(text, shape, into)
+	return explainBodyError(json.Unmarshal(text, into, bodyOptions), into)
 }
+
+// bodyOptions read a body as encoding/json does, in one pass. They refuse an unknown field, and text for which that package
+// would silently substitute U+FFFD.
+var bodyOptions = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false),
+	json.RejectUnknownMembers(true), jsontext.AllowInvalidUTF8(false))
 
 // bodyError converts an error from reading a body to an API error, if a kind fits.
 func bodyError(err error) error {
@@ -73,26 +77,6 @@ func bodyError(err error) error {
 		return errorf(api.Timeout, "timed out reading the request body")
 	}
 	return err
-}
-
-// decodeBody decodes a single JSON value and rejects unknown fields. Only json.Decoder can reject unknown fields, but
-// it copies its input several times. For a large body without nested records, the Decoder therefore checks just the
-// field names, and json.Unmarshal decodes the values.
-func decodeBody(body []byte, shape httpguard.Shape, into any) error {
-	if len(body) <= smallBytes || shape.Depth > 2 {
-		return decodeOne(body, into)
-	}
-	var fields map[string]nonNull
-	if err := json.Unmarshal(body, &fields); err != nil {
-		return explainBodyError(err, into)
-	}
-	for name := range fields {
-		empty, _ := json.Marshal(map[string]any{fmt.Sprintf("%.100s", name): nil}) // cannot fail
-		if err := decodeOne(empty, into); err != nil {
-			return err
-		}
-	}
-	return explainBodyError(json.Unmarshal(body, into), into)
 }
 
 // nonNull decodes any JSON value to true, and null to false.
@@ -116,7 +100,7 @@ func decode(r *http.Request, limit jsonLimit, into any, needed ...string) error 
 	if err := decodeJSON(text, limit, into); err != nil {
 		return invalidBody(err)
 	}
-	return invalidBody(requireFields(text, needed))
+	return invalidBody(requireFields(text, into, needed))
 }
 
 // invalidBody converts an error that has no kind to a bad request.
@@ -127,63 +111,19 @@ func invalidBody(err error) error {
 	return errorf(api.BadRequest, "invalid request body: %v", err)
 }
 
-func decodeOne(body []byte, into any) error {
-	d := json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields()
-	if err := d.Decode(into); err != nil {
-		return explainBodyError(err, into)
-	}
-	if len(bytes.TrimLeft(body[d.InputOffset():], " \t\r\n")) > 0 {
-		return errors.New("more than one value")
-	}
-	return nil
-}
-
-// hasLoneSurrogate reports whether JSON text contains a \u escape of an unpaired UTF-16 surrogate, which the decoder
-// would silently replace with U+FFFD. It need not track string boundaries: in JSON, backslashes occur only in strings.
-func hasLoneSurrogate(b []byte) bool {
-	for {
-		i := bytes.IndexByte(b, '\\')
-		if i < 0 {
-			return false
-		}
-		b = b[i:]
-		r, ok := parseEscape(b)
-		switch {
-		case !ok:
-			b = b[min(2, len(b)):]
-		case !utf16.IsSurrogate(r):
-			b = b[6:]
-		default:
-			next, _ := parseEscape(b[6:])
-			if utf16.DecodeRune(r, next) == '\uFFFD' {
-				return true
-			}
-			b = b[12:]
-		}
-	}
-}
-
-// parseEscape parses the \u escape at the start of b.
-func parseEscape(b []byte) (rune, bool) {
-	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
-		return 0, false
-	}
-	n, err := strconv.ParseUint(string(b[2:6]), 16, 16)
-	return rune(n), err == nil
-}
-
-// requireFields returns an error if one of the needed fields is missing or null.
-func requireFields(body []byte, needed []string) error {
-	if len(needed) == 0 || len(needed) == 1 && hasOnlyText(body, needed[0]) {
-		return nil
-	}
-	var fields map[string]nonNull
-	if err := json.Unmarshal(body, &fields); err != nil {
-		return err
-	}
+// requireFields returns an error if one of the needed fields is missing or null. body has been decoded into decoded, and
+// is read again only for a field that is zero there.
+func requireFields(body []byte, decoded any, needed []string) error {
 	for _, name := range needed {
 		either := strings.Split(name, "|")
+		if slices.ContainsFunc(either, func(name string) bool { return isSet(decoded, name) }) {
+			continue
+		}
+
+		var fields map[string]nonNull
+		if err := json.Unmarshal(body, &fields, bodyOptions); err != nil {
+			return err
+		}
 		if !slices.ContainsFunc(either, func(name string) bool { return hasField(fields, name) }) {
 			return fmt.Errorf("the field %q is missing", either[0])
 		}
@@ -191,10 +131,14 @@ func requireFields(body []byte, needed []string) error {
 	return nil
 }
 
-// hasOnlyText reports whether valid JSON is compact and has one field, a string with that name. Most changes have such a
-// body, and need no second pass of the decoder.
-func hasOnlyText(body []byte, name string) bool {
-	return bytes.HasPrefix(body, []byte(`{"`+name+`":"`)) && !bytes.Contains(body, []byte(","))
+// isSet reports whether the struct that decoded points to has a field of that JSON name, and its value is not zero.
+func isSet(decoded any, name string) bool {
+	for field, value := range reflect.ValueOf(decoded).Elem().Fields() {
+		if tag, _, _ := strings.Cut(field.Tag.Get("json"), ","); tag == name {
+			return !value.IsZero()
+		}
+	}
+	return false
 }
 
 // hasField reports whether a field is present and not null. Like the JSON decoder, it ignores case.

@@ -3,15 +3,17 @@ package http
 import (
 	"cmp"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"floe/transport/http/internal/nearnames"
 )
@@ -19,48 +21,82 @@ import (
 // textFields maps each binary field of a request to the field that takes plain text instead.
 var textFields = map[string]string{"data": "text", "payloads": "texts"}
 
-// jsonValues describes the values of json.UnmarshalTypeError.Value.
-var jsonValues = map[string]string{
-	"bool": "a boolean", "number": "a number", "string": "a string", "array": "an array", "object": "an object",
+// jsonValues describes the kinds of JSON values.
+var jsonValues = map[jsontext.Kind]string{
+	't': "a boolean", 'f': "a boolean", '0': "a number", '"': "a string", '[': "an array", '{': "an object",
 }
 
 // explainBodyError rewords an error of the JSON decoder, in terms of the request and not of Go. into is the decoder's target.
 func explainBodyError(err error, into any) error {
-	if err == nil {
-		return nil
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return explainSyntax(syntax)
 	}
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		got := cmp.Or(jsonValues[wrong.Value], fmt.Sprintf("the %.40s", wrong.Value)) // such as "number 1.5"
-		if wrong.Field == "" {
-			return fmt.Errorf("it must be an object, not %s", got)
-		}
-		want := wrong.Type
-		if declared, ok := fieldTypes(into)[wrong.Field]; ok && elemOrSelf(declared) != want {
-			return fmt.Errorf("%q must be %s, but it holds %s%s", wrong.Field, jsonKind(declared), got, textHint(wrong.Field))
-		}
-		return fmt.Errorf("%q must be %s, not %s%s", wrong.Field, jsonKind(want), got, textHint(wrong.Field))
+	wrong, ok := errors.AsType[*json.SemanticError](err)
+	switch {
+	case !ok:
+		return err
+	case errors.Is(wrong.Err, json.ErrUnknownName):
+		return explainUnknown(wrong.JSONPointer.LastToken(), into)
 	}
-	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
-		for name := range textFields {
-			if t, ok := fieldTypes(into)[name]; ok {
-				return fmt.Errorf("%q must be %s%s", name, jsonKind(t), textHint(name))
-			}
-		}
+	return explainValue(wrong, into)
+}
+
+// fieldPath returns a position in the body, such as args.samples.2.
+func fieldPath(at jsontext.Pointer) string {
+	return fmt.Sprintf("%.200s", strings.Join(slices.Collect(at.Tokens()), "."))
+}
+
+// explainSyntax tells the causes apart by their texts, because the decoder exports no values for them.
+func explainSyntax(err *jsontext.SyntacticError) error {
+	where := ""
+	if err.JSONPointer != "" {
+		where = fmt.Sprintf(" in %q", fieldPath(err.JSONPointer))
 	}
-	if quoted, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok { // the decoder has no type for this
-		name, _ := strconv.Unquote(quoted)
-		if near := nearnames.Of(name, slices.Values(fieldNames(into))); near != "" && near != quoted {
-			return fmt.Errorf("unknown field %.100q; did you mean %s?", name, near)
-		}
-		return fmt.Errorf("unknown field %.100q; the body has %s", name, strings.Join(fieldNames(into), ", "))
+
+	switch cause := fmt.Sprint(err.Err); {
+	case strings.Contains(cause, "invalid UTF-8"):
+		return errors.New("it is not UTF-8" + where)
+	case strings.Contains(cause, "surrogate"):
+		return errors.New(`a \u escape is an unpaired surrogate` + where)
+	default:
+		return fmt.Errorf("it is not JSON: %s%s", cause, where)
 	}
-	if errors.Is(err, io.EOF) {
-		return errors.New("it is empty, but must be a JSON object")
+}
+
+func explainUnknown(name string, into any) error {
+	if near := nearnames.Of(name, slices.Values(fieldNames(into))); near != "" && near != strconv.Quote(name) {
+		return fmt.Errorf("unknown field %.100q; did you mean %s?", name, near)
 	}
-	if _, ok := errors.AsType[*json.SyntaxError](err); ok || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("it is not JSON: %w", err)
+	return fmt.Errorf("unknown field %.100q; the body has %s", name, strings.Join(fieldNames(into), ", "))
+}
+
+// explainValue describes a value that does not fit its field.
+func explainValue(wrong *json.SemanticError, into any) error {
+	path := slices.Collect(wrong.JSONPointer.Tokens())
+	got := cmp.Or(jsonValues[wrong.JSONKind], "null")
+	if wrong.JSONKind == '0' && len(wrong.JSONValue) > 0 { // it is out of range, or has a fraction
+		got = fmt.Sprintf("the number %.40s", wrong.JSONValue)
 	}
-	return err
+	if len(path) == 0 {
+		return fmt.Errorf("it must be an object, not %s", got)
+	}
+
+	field, want := fieldPath(wrong.JSONPointer), wrong.GoType
+	declared := fieldTypes(into)[path[0]]
+	isElement := len(path) == 2 && declared != nil && (declared.Kind() == reflect.Slice || declared.Kind() == reflect.Map)
+	if isElement {
+		field, want = path[0], declared
+	}
+
+	switch _, badBase64 := errors.AsType[base64.CorruptInputError](wrong.Err); {
+	case badBase64:
+		return fmt.Errorf("%q must be %s%s", field, jsonKind(want), textHint(field))
+	case wrong.Err != nil && wrong.JSONKind != '0': // the type reads its own text, as a time does
+		return fmt.Errorf("%q is invalid: %.300v", field, wrong.Err)
+	case isElement:
+		return fmt.Errorf("%q must be %s, but it holds %s%s", field, jsonKind(want), got, textHint(field))
+	}
+	return fmt.Errorf("%q must be %s, not %s%s", field, jsonKind(want), got, textHint(field))
 }
 
 func textHint(field string) string {
@@ -84,6 +120,8 @@ func jsonKind(t reflect.Type) string {
 		return "a base64 string"
 	case reflect.TypeFor[[][]byte]():
 		return "an array of base64 strings"
+	case reflect.TypeFor[time.Time]():
+		return "a time such as 2026-01-31T12:00:00Z"
 	case reflect.TypeFor[[]string]():
 		return "an array of strings"
 	case reflect.TypeFor[map[string]string]():

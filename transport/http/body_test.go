@@ -2,6 +2,7 @@ package http_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -128,5 +129,42 @@ func TestJoinTokenLifetimeIsLimitedTo30Days(t *testing.T) {
 		if code != want {
 			t.Errorf("%d h: %d %s", hours, code, body)
 		}
+	}
+}
+
+func TestBadBodyIsExplainedByItsField(t *testing.T) {
+	w, _ := withSlice(t)
+	for body, want := range map[string]string{
+		` `:                                   "it is empty",
+		`[]`:                                  "it must be an object, not an array",
+		`{"topic":"A"} {}`:                    "it is not JSON",
+		`{"topic":"A","text":`:                "it is not JSON",
+		`{"topic":null,"subject":null}`:       `the field "topic" is missing`,
+		`{"topic":"A","txet":""}`:             `unknown field "txet"; did you mean "text"?`,
+		`{"topic":1}`:                         `"topic" must be a string, not a number`,
+		`{"topic":"A","cost":1.5}`:            `"cost" must be a 32-bit integer, not the number 1.5`,
+		`{"topic":"A","cost":true}`:           `"cost" must be a 32-bit integer, not a boolean`,
+		`{"topic":"A","data":"a b"}`:          `"data" must be a base64 string; for plain text, use "text"`,
+		`{"topic":"A","context":{"k":1}}`:     `"context" must be an object of strings, but it holds a number`,
+		`{"topic":"A","time":"noon"}`:         `"time" is invalid: parsing time "noon"`,
+		`{"topic":"A","time":1}`:              `"time" must be a time such as`,
+		"{\"topic\":\"A\",\"text\":\"\xff\"}": `it is not UTF-8 in "text"`,
+		`{"topic":"A","operation":"say","args":{"text":"\ud83d"}}`: `unpaired surrogate in "args.text"`,
+		`{"topic":"A","text":"\udc00\ud800"}`:                      `unpaired surrogate in "text"`,
+	} {
+		var response api.ErrorBody
+		code, text, _ := w.Do(t, "POST", "/v1/events", body)
+		if err := json.Unmarshal([]byte(text), &response); err != nil || code != 400 || !strings.Contains(response.Error.Message, want) {
+			t.Errorf("%s: got %d %s, want %s", body, code, text, want)
+		}
+	}
+
+	for _, body := range []string{`{"topic":""}`, `{"TOPIC":"A","text":"\ud83d\ude00"}`, `{"topic":"B","topic":"A","data":[1,2]}`, `{"topic":"A","data":"YQ\n=="}`} {
+		if code, text, _ := w.Do(t, "POST", "/v1/events", body); code != 200 {
+			t.Errorf("%s: got %d %s", body, code, text)
+		}
+	}
+	if _, text, _ := w.Do(t, "POST", "/v1/events/batch", `{"topic":"A","payloads":["YQ==","a b"]}`); !strings.Contains(text, "an array of base64 strings; for plain text") {
+		t.Errorf("got %s", text)
 	}
 }

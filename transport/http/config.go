@@ -66,10 +66,12 @@ type Events interface {
 
 // Stream is a subscription that lasts as long as its connection.
 type Stream interface {
-	// Next returns the next line, or ctx's error. The caller owns the returned value.
+	// Next returns the next line, or ctx's error. Its event is valid until the next call, and its maps and slices are shared.
 	Next(ctx context.Context) (api.Event, error)
 	// Poll is like Next, but reports false instead of waiting. It lets the queued lines be written together.
 	Poll() (api.Event, bool)
+	// Buffered reports whether the next line was already queued when the last one was returned. It may always be false.
+	Buffered() bool
 	// Stop makes Next return io.EOF after the events that are queued now, and returns [api.StoppedStream.Total].
 	Stop() (total uint64)
 	// Identify names the stream's backlog in the status and the log, and returns its number there.

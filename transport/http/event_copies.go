@@ -21,6 +21,11 @@ type copyMarker struct {
 	patterns []string
 	seed     maphash.Seed
 
+	// The last lookup of a topic. It is forgotten at each heartbeat, so that an idle stream keeps no graph.
+	graph *topics.Graph
+	name  string
+	topic *topics.Topic
+
 	// expected has the source topics of the copies that have yet to arrive: those of this window, and of the one before.
 	expected [2]map[expectedCopy][]string
 	age      int
@@ -46,12 +51,16 @@ func (m *copyMarker) mark(line api.Event, g *topics.Graph) {
 		clear(m.expected[:])
 	}
 	if ev == nil {
+		m.graph, m.topic = nil, nil
 		return
 	}
 	if m.age++; m.age > copyWindow {
 		m.expected[0], m.expected[1], m.age = nil, m.expected[0], 0
 	}
-	t := g.Topic(ev.Topic)
+	if g != m.graph || ev.Topic != m.name {
+		m.graph, m.name, m.topic = g, ev.Topic, g.Topic(ev.Topic)
+	}
+	t := m.topic
 	if t == nil || len(t.Links)+len(m.expected[0])+len(m.expected[1]) == 0 {
 		return
 	}

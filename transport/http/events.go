@@ -3,7 +3,6 @@ package http
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -330,34 +329,44 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 		if err == nil {
 			p, err = s.streams.access.recheck(r)
 		}
-		if e := ev.Received; e != nil && e.Subject != "" && !p.AllowsSubject(access.Subscribe, []byte(e.Subject)) {
-			ev.Received = nil // the stream has yet to learn of the change
-		}
 		if err != nil {
 			_ = lines.write(api.Event{Error: wireError(err)}) // best effort: the client may be gone
 			return
 		}
-		copies.mark(ev, s.replica.View().Graph)
-		if ev.Received != nil {
-			err = writeEvent(lines, ev)
-		} else {
-			err = lines.buffer(ev)
-		}
-		if err != nil {
-			return
+
+		// The checks above hold for all lines that were queued before them.
+		graph := s.replica.View().Graph
+		for more := true; more; {
+			if e := ev.Received; e != nil && e.Subject != "" && !p.AllowsSubject(access.Subscribe, []byte(e.Subject)) {
+				ev.Received = nil // the stream has yet to learn of the change
+			}
+			copies.mark(ev, graph)
+			if ev.Received != nil {
+				err = writeEvent(lines, ev)
+			} else {
+				err = lines.buffer(ev)
+			}
+			if err != nil {
+				return
+			}
+
+			if more = stream.Buffered(); more {
+				ev, more = stream.Poll()
+			}
 		}
 	}
 }
 
 // eventWriter returns the function that writes a stream's events in the form that its query names.
-func (s *eventService) eventWriter(q query) func(io.Writer, api.Event) error {
+func (s *eventService) eventWriter(q query) func(eventargs.Writer, api.Event) error {
+	lines := eventargs.NewLines(s.converter)
 	switch {
 	case q.flag("args"):
-		return eventargs.NewLines(s.converter).WriteArgs
+		return lines.WriteArgs
 	case q.flag("values"):
-		return eventargs.NewLines(s.converter).WriteCall
+		return lines.WriteCall
 	}
-	return func(w io.Writer, line api.Event) error { return json.NewEncoder(w).Encode(line) }
+	return lines.WriteData
 }
 
 // nextLine returns the stream's next line, or an empty line if none arrives within the heartbeat interval. It flushes the

@@ -54,20 +54,34 @@ func (l *lineWriter) write(line any) error {
 }
 
 // batchBuffers are held only by busy streams. They are larger than the buffers of net/http, which saves system calls.
-var batchBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 32<<10) }}
+var batchBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 64<<10) }}
 
 // buffer is like write, but the line may wait until flush is called.
 func (l *lineWriter) buffer(line any) error { return l.record(json.NewEncoder(l).Encode(line)) }
 
 // Write adds text that is already encoded. It may wait until flush is called.
 func (l *lineWriter) Write(text []byte) (int, error) {
+	n, err := l.batched().Write(text)
+	return n, l.record(err)
+}
+
+// AvailableBuffer implements eventargs.Writer.
+func (l *lineWriter) AvailableBuffer() []byte { return l.batched().AvailableBuffer() }
+
+func (l *lineWriter) batched() *bufio.Writer {
 	if l.batch == nil {
 		l.batch = batchBuffers.Get().(*bufio.Writer)
-		l.batch.Reset(l.to)
+		l.batch.Reset(timedWriter{l})
 	}
-	l.setDeadline()
-	n, err := l.batch.Write(text)
-	return n, l.record(err)
+	return l.batch
+}
+
+// timedWriter renews the deadline before each write to the connection.
+type timedWriter struct{ lines *lineWriter }
+
+func (w timedWriter) Write(text []byte) (int, error) {
+	w.lines.setDeadline()
+	return w.lines.to.Write(text)
 }
 
 func (l *lineWriter) flush() error {

@@ -54,7 +54,7 @@ func FuzzCall(f *testing.F) {
 		published := new(converter).event(&again)
 		defer published.Release()
 		got := published.Parts()
-		sameContext := maps.Equal(received("", published).Context, received("", original).Context)
+		sameContext := maps.Equal(decoded("", published).Context, decoded("", original).Context)
 		if !bytes.Equal(got.Operation, operation) || got.Mode != proto.ModeIdempotent || !bytes.Equal(got.Encaps, encaps) || !sameContext {
 			t.Fatalf("%q is published as %q", m.Data, again.Data)
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 func followed(m Msg) Received {
-	r := received("A", new(converter).event(&m))
+	r := decoded("A", new(converter).event(&m))
 	r.restoreContext(m.Data[:m.Header])
 	return r
 }
@@ -32,7 +32,7 @@ func TestStreamsKeepTheExactContextAndMode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, r := range []Received{received("A", ev), followed(new(converter).message(ev))} {
+		for _, r := range []Received{decoded("A", ev), followed(new(converter).message(ev))} {
 			got := r.Context
 			if needed := !maps.Equal(got, m.Context) || strings.Contains(string(tail), "\xff"); needed != (r.RawContext != nil) {
 				t.Fatalf("%q became %q with the raw context %q", m.Context, got, r.RawContext)
@@ -67,3 +67,5 @@ func TestMessageMustHaveAValidModeAndEncapsulation(t *testing.T) {
 		t.Errorf("got %q, %v", tail, err)
 	}
 }
+
+func decoded(topic string, ev *delivery.Event) Received { return *new(decoder).decode(topic, ev) }

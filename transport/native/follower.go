@@ -1,6 +1,7 @@
 package native
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,8 @@ type Follower struct {
 
 	taken     []Delivery
 	converter converter
+	last      Received      // the result of nextEvent
+	header    []byte        // the header block of its message
 	skipped   atomic.Uint64 // messages that were taken but not accepted
 }
 
@@ -82,7 +85,7 @@ func fitsLine(text string) bool {
 	return len(text) <= maxSubject && !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f })
 }
 
-// Next returns the next line, or ctx's error.
+// Next is like [Subscriber.Next].
 func (f *Follower) Next(ctx context.Context) (Line, error) {
 	q := f.client.queue
 	for {
@@ -119,18 +122,46 @@ func (f *Follower) nextEvent() *Received {
 		if !d.Next(&m) {
 			continue
 		}
-		ev := f.converter.event(&m)
-		topic, ok := subject.TopicName(d.Subject)
-		if !ok {
-			topic = string(d.Subject)
-		}
-		r := received(topic, ev)
-		r.Subject, r.Data = string(d.Subject), append([]byte{}, r.Data...)
-		ev.Release()
-		r.restoreContext(m.Data[:m.Header])
-		return &r
+		f.decode(d.Subject, &m)
+		return &f.last
 	}
 	return nil
+}
+
+// decode sets f.last. Consecutive messages mostly have the same subject and headers, whose results it then keeps.
+func (f *Follower) decode(name []byte, m *Msg) {
+	r, header := &f.last, m.Data[:m.Header]
+	if r.Context == nil || !bytes.Equal(header, f.header) {
+		ev := f.converter.event(&Msg{Data: header, Header: m.Header})
+		*r = *new(decoder).decode("", ev)
+		ev.Release()
+		r.restoreContext(header)
+		f.header = append(f.header[:0], header...)
+	}
+
+	if r.Subject != string(name) {
+		r.Subject = string(name)
+		r.Topic = r.Subject
+		if topic, ok := subject.TopicName(name); ok {
+			r.Topic = topic
+		}
+	}
+
+	if call := m.Call(); call.encapsulated && isEncapsulation(call.Payload) {
+		r.setData(call.Payload)
+	} else {
+		r.Data, r.Encapsulation = call.Payload, false
+	}
+}
+
+// Buffered is like [Subscriber.Buffered].
+func (f *Follower) Buffered() bool {
+	for i := range f.taken {
+		if d := &f.taken[i]; d.read < len(d.msgs) {
+			return f.accepts(d)
+		}
+	}
+	return false
 }
 
 // accepts reports whether the current grant permits d, and no earlier pattern has delivered the same messages. A

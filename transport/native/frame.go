@@ -68,8 +68,8 @@ func frameHead(kind byte, number uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, number)
 }
 
-func interestFrame(seq uint64, ids []topics.ID) []byte {
-	b := frameHead(frameInterest, seq)
+func appendInterest(b []byte, seq uint64, ids []topics.ID) []byte {
+	b = append(b, frameHead(frameInterest, seq)...)
 	for _, id := range ids {
 		b = binary.BigEndian.AppendUint64(b, uint64(id))
 	}

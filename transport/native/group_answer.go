@@ -246,7 +246,7 @@ func (n *Native) answer(origin []byte, t token, v verdict, detail []byte, b *del
 		n.applyAnswer(t, v, detail, b)
 		return
 	}
-	o := n.wants.Load().byOrigin[string(origin)]
+	o := n.wants.outletOf(origin)
 	if o == nil {
 		return
 	}

@@ -152,13 +152,13 @@ func (n *Native) retryNow(node string) {
 // notifyDestroyed notifies subscribers, once, of each of their topics that was destroyed. n.mu must be held.
 func (n *Native) notifyDestroyed() {
 	g := n.config.Cluster.View().Graph
+	if g == n.checked {
+		return
+	}
+
+	n.checked = g
 	for s := range n.local {
-		for id, name := range s.names {
-			if g.ByID(id) == nil && !s.gone[id] {
-				s.gone[id] = true
-				s.queue.note(0, fmt.Sprintf("topic %q was destroyed", name))
-			}
-		}
+		s.notifyDestroyed(g)
 	}
 }
 
@@ -243,10 +243,14 @@ func (n *Native) receive(ctx context.Context, in *inlet) error {
 // sendInterests sends this node's topics and patterns to the other node, initially and after each change. It
 // also sends the requests for pauses.
 func (n *Native) sendInterests(ctx context.Context, in *inlet, s Stream) {
-	sentSeq := uint64(0)
+	var sentSeq uint64
+	var interest []byte
 	for {
 		n.mu.Lock()
-		ids, seq := n.wanted()
+		seq := n.seq
+		if seq != sentSeq {
+			interest = appendInterest(interest[:0], seq, n.wants.local)
+		}
 		changed, patterns, pauses := n.changed, in.unsentPatterns, in.unsentPauses
 		if patterns == nil {
 			patterns = n.allPatterns()
@@ -254,7 +258,7 @@ func (n *Native) sendInterests(ctx context.Context, in *inlet, s Stream) {
 		in.unsentPatterns, in.unsentPauses = map[pattern]int{}, nil
 		n.mu.Unlock()
 		if seq != sentSeq {
-			if writePatterns(s, framePatterns, patterns) != nil || s.WriteFrame(interestFrame(seq, ids)) != nil ||
+			if writePatterns(s, framePatterns, patterns) != nil || s.WriteFrame(interest) != nil ||
 				s.Flush() != nil {
 				return
 			}
@@ -318,7 +322,7 @@ func (n *Native) readEvents(in *inlet, s Stream) error {
 		default:
 			return fmt.Errorf("%w: type %q from a publisher's node", errFrame, f.kind)
 		}
-		n.pushLocal(n.wants.Load(), topics.ID(f.number), last)
+		n.pushLocal(n.wants.of(topics.ID(f.number)), topics.ID(f.number), last)
 		n.budget.Pace(last, nil)
 	}
 }

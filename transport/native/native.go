@@ -93,7 +93,7 @@ type Config struct {
 type Native struct {
 	config         Config
 	log            hclog.Logger
-	wants          atomic.Pointer[interest]
+	wants          interest
 	budget         *delivery.Budget
 	counts         counts
 	unclaimed      atomic.Uint64 // see UnclaimedReplies
@@ -120,6 +120,7 @@ type Native struct {
 	changed    chan struct{}             // closed and replaced when the fields above change
 	groups     map[pattern]*subscription // the index entries of the local queue group members
 	waiters    waiters
+	checked    *topics.Graph // the last that notifyDestroyed has seen
 	resumed    chan struct{} // closed and replaced when an inlet is acknowledged, fails or stops
 	// awaitsAnswers is set once a durable queue group has had a worker on another node. The inlets then stay open.
 	awaitsAnswers bool
@@ -129,14 +130,6 @@ type Native struct {
 	losses        map[string]loss // by node
 
 	closed map[topics.ID]delivery.Counts // the counters of former subscribers
-}
-
-// interest maps each topic to the subscribers and nodes that want its events. It is immutable; see rebuildInterest.
-type interest struct {
-	local  map[topics.ID][]*Subscriber
-	remote map[topics.ID][]*outlet
-	// byOrigin has the newest outlet for each node.
-	byOrigin map[string]*outlet
 }
 
 type counts struct{ offered, delivered, dropped, removed, between, withoutTopic atomic.Uint64 }
@@ -179,7 +172,6 @@ func New(config Config) *Native {
 		n.config.AckTimeout = time.Minute
 	}
 	n.budget = config.Hub.Budget()
-	n.wants.Store(&interest{})
 	n.SetQueue(config.QueueEvents, config.QueueBytes)
 	return n
 }
@@ -200,16 +192,13 @@ func (n *Native) SetQueue(events, bytes int) {
 }
 
 // Wants reports whether the topic has a [Subscriber] on any node.
-func (n *Native) Wants(id topics.ID) bool {
-	w := n.wants.Load()
-	return len(w.local[id]) > 0 || len(w.remote[id]) > 0
-}
+func (n *Native) Wants(id topics.ID) bool { return !n.wants.of(id).isEmpty() }
 
 // Interest returns the number of a topic's native subscribers on this node, and the sorted ids of the other nodes that
 // have any.
 func (n *Native) Interest(id topics.ID) (here int, nodes []string) {
-	w := n.wants.Load()
-	for _, o := range w.remote[id] {
+	w := n.wants.of(id)
+	for _, o := range w.remote {
 		nodes = append(nodes, o.node)
 	}
 	if t := n.config.Cluster.View().Graph.ByID(id); t != nil {
@@ -222,22 +211,27 @@ func (n *Native) Interest(id topics.ID) (here int, nodes []string) {
 		}
 	}
 	slices.Sort(nodes)
-	return here + len(w.local[id]), slices.Compact(nodes)
+	return here + len(w.local), slices.Compact(nodes)
 }
 
 // Push queues an event for the local subscribers of a topic and for the nodes that want it. It never blocks.
 func (n *Native) Push(id topics.ID, ev *delivery.Event) {
-	w := n.wants.Load()
+	w := n.wants.of(id)
 	n.pushLocal(w, id, ev)
-	for _, o := range w.remote[id] {
+	for _, o := range w.remote {
 		o.queue.put(item{id, ev}, n.budget.Now())
 	}
 }
 
-func (n *Native) pushLocal(w *interest, id topics.ID, ev *delivery.Event) {
-	for _, s := range w.local[id] {
-		n.counts.offered.Add(1)
-		s.queue.put(item{id, ev}, n.budget.Now())
+func (n *Native) pushLocal(w *audience, id topics.ID, ev *delivery.Event) {
+	if len(w.local) == 0 {
+		return
+	}
+
+	n.counts.offered.Add(uint64(len(w.local)))
+	now := n.budget.Now()
+	for _, s := range w.local {
+		s.queue.put(item{id, ev}, now)
 	}
 }
 
@@ -335,7 +329,7 @@ func (n *Native) Stats() Stats {
 	defer n.mu.Unlock()
 	s := Stats{
 		Offered: n.counts.offered.Load(), Delivered: n.counts.delivered.Load(), Dropped: n.counts.dropped.Load(),
-		Subscribers: len(n.local), Topics: len(n.wants.Load().local), DroppedBetween: n.counts.between.Load(),
+		Subscribers: len(n.local), Topics: len(n.wants.local), DroppedBetween: n.counts.between.Load(),
 		PublishedWithoutTopic: n.counts.withoutTopic.Load(), Removed: n.counts.removed.Load(),
 	}
 	s.Dropped += s.Removed
@@ -364,34 +358,8 @@ func (n *Native) ByTopic() map[topics.ID]delivery.Counts {
 	return all
 }
 
-// rebuildInterest recomputes n.wants from the subscribers and outlets. n.mu must be held.
-func (n *Native) rebuildInterest() {
-	w := &interest{local: map[topics.ID][]*Subscriber{}, remote: map[topics.ID][]*outlet{}, byOrigin: map[string]*outlet{}}
-	for s := range n.local {
-		for id := range s.names {
-			w.local[id] = append(w.local[id], s)
-		}
-	}
-	for o := range n.outlets {
-		for _, id := range o.ids {
-			w.remote[id] = append(w.remote[id], o)
-		}
-		origin := originOf(o.node)
-		if other := w.byOrigin[origin]; o.serial > 0 && (other == nil || other.serial < o.serial) {
-			w.byOrigin[origin] = o
-		}
-	}
-	n.wants.Store(w)
-	n.notifyChanged()
-}
-
 // notifyChanged wakes the goroutines that wait on n.changed. n.mu must be held.
 func (n *Native) notifyChanged() {
 	close(n.changed)
 	n.changed = make(chan struct{})
-}
-
-// wanted returns the sorted topics of this node's subscribers, and the interest sequence number. n.mu must be held.
-func (n *Native) wanted() ([]topics.ID, uint64) {
-	return slices.Sorted(maps.Keys(n.wants.Load().local)), n.seq
 }

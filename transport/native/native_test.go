@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"pgregory.net/rapid"
 
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
@@ -61,7 +63,7 @@ func FuzzData(f *testing.F) {
 }
 
 func FuzzFrame(f *testing.F) {
-	f.Add(interestFrame(3, []topics.ID{1, 1 << 40}))
+	f.Add(appendInterest(nil, 3, []topics.ID{1, 1 << 40}))
 	f.Add(frameHead(frameAck, 9))
 	f.Add(append(frameHead(frameEvent, 1), "tail"...))
 	f.Add(frameHead(frameRepeat, 1))
@@ -73,7 +75,7 @@ func FuzzFrame(f *testing.F) {
 		}
 		again := append(frameHead(p.kind, p.number), p.tail...)
 		if p.kind == frameInterest {
-			again = interestFrame(p.number, p.ids)
+			again = appendInterest(nil, p.number, p.ids)
 		}
 		if !bytes.Equal(again, b) {
 			t.Fatalf("%x became %x", b, again)
@@ -267,7 +269,7 @@ func TestPushAfterCloseCountsAsDropped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := n.wants.Load() // a publisher may still hold this snapshot after Close
+		w := n.wants.of(s.id("A")) // a publisher may still hold this snapshot after Close
 		n.pushLocal(w, s.id("A"), ev)
 		s.Close()
 		n.pushLocal(w, s.id("A"), ev)
@@ -346,7 +348,7 @@ func TestInvalidFrameClosesStream(t *testing.T) {
 				t.Errorf("%x: got %v", b, err)
 			}
 		}
-		for _, b := range [][]byte{frameHead(frameRepeat, 1), append(frameHead(frameEvent, 1), "no tail"...), interestFrame(1, nil)} {
+		for _, b := range [][]byte{frameHead(frameRepeat, 1), append(frameHead(frameEvent, 1), "no tail"...), appendInterest(nil, 1, nil)} {
 			a, client := newStreams()
 			a.out <- b
 			if err := n.readEvents(&inlet{}, client); err == nil {
@@ -362,7 +364,7 @@ func TestStalledPeerDoesNotBlockPublisher(t *testing.T) {
 		n := net.start("n1", func(c *Config) { c.QueueEvents = 10 })
 		a, b := newStreams()
 		b.out = make(chan []byte) // never read
-		a.out <- interestFrame(1, []topics.ID{n.config.Hub.Topic("A").ID()})
+		a.out <- appendInterest(nil, 1, []topics.ID{n.config.Hub.Topic("A").ID()})
 		done := make(chan error)
 		go func() { done <- n.Serve(t.Context(), "x", b) }()
 		await(t, n, func() bool { return n.Wants(n.config.Hub.Topic("A").ID()) })
@@ -398,4 +400,147 @@ func await(t *testing.T, n *Native, cond func() bool) {
 			t.Fatal("timed out waiting for the condition")
 		}
 	}
+}
+
+func TestInterestFollowsEachChangeAndLeavesOtherTopicsAlone(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		someTopics := rapid.SliceOfDistinct(rapid.SampledFrom([]topics.ID{1, 2, 3, 1 << 50}), rapid.ID)
+		var w interest
+		outlets := []*outlet{{node: "a"}, {node: "b"}}
+		var subscribers []*Subscriber
+
+		t.Repeat(map[string]func(*rapid.T){
+			"subscribe": func(t *rapid.T) {
+				s := &Subscriber{names: map[topics.ID]string{}}
+				for _, id := range someTopics.Draw(t, "topics") {
+					s.names[id] = ""
+				}
+				w.addSubscriber(s)
+				subscribers = append(subscribers, s)
+			},
+			"close": func(t *rapid.T) {
+				if len(subscribers) == 0 {
+					t.Skip()
+				}
+				s := rapid.SampledFrom(subscribers).Draw(t, "subscriber")
+				held := w.of(1) // as by a publisher
+				was := slices.Clone(held.local)
+				w.removeSubscriber(s)
+				subscribers = without(subscribers, s)
+				if !slices.Equal(held.local, was) {
+					t.Fatal("an earlier list has changed")
+				}
+			},
+			"other node": func(t *rapid.T) {
+				w.setTopics(rapid.SampledFrom(outlets).Draw(t, "outlet"), slices.Sorted(slices.Values(someTopics.Draw(t, "topics"))))
+			},
+			"": func(t *rapid.T) {
+				var local []topics.ID
+				var wanted int64
+				for _, id := range []topics.ID{1, 2, 3, 1 << 50} {
+					here := slices.DeleteFunc(slices.Clone(subscribers), func(s *Subscriber) bool { return !slices.Contains(s.ids(), id) })
+					there := slices.DeleteFunc(slices.Clone(outlets), func(o *outlet) bool { return !slices.Contains(o.ids, id) })
+					got := w.of(id)
+					remote := slices.SortedFunc(slices.Values(got.remote), func(a, b *outlet) int { return strings.Compare(a.node, b.node) })
+					if !slices.Equal(got.local, here) || !slices.Equal(remote, there) {
+						t.Fatalf("topic %d has %+v, want %v and %v", id, got, here, there)
+					}
+					if len(here) > 0 {
+						local = append(local, id)
+					}
+					if !got.isEmpty() {
+						wanted++
+					}
+				}
+				if !slices.Equal(w.local, local) || w.topics.Load() != wanted {
+					t.Fatalf("the lists are %v and %d, want %v and %d", w.local, w.topics.Load(), local, wanted)
+				}
+			},
+		})
+	})
+}
+
+// destroying is a cluster that destroys a topic right after a subscriber has looked it up.
+type destroying struct {
+	Cluster
+	afterView atomic.Pointer[func()]
+}
+
+func (d *destroying) View() *fsm.View {
+	v := d.Cluster.View()
+	if after := d.afterView.Swap(nil); after != nil {
+		(*after)()
+	}
+	return v
+}
+
+func TestSubscriberIsToldOfATopicThatIsDestroyedWhileItSubscribes(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := newGroup(t, "A")
+		cluster := &destroying{Cluster: g}
+		n := New(Config{Node: "n1", Cluster: cluster, Hub: delivery.New(delivery.Config{Cluster: g})})
+		go n.Run(t.Context())
+		virtual.Wait()
+
+		cluster.afterView.Store(new(func() {
+			if _, err := g.Commit(fsm.DestroyTopic{Name: "A"}); err != nil {
+				t.Error(err)
+			}
+			virtual.Wait() // Run has seen the new graph
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if line, err := subscribe(t, n, "A").Next(ctx); !strings.Contains(line.Gap, "destroyed") {
+			t.Errorf("got %+v, %v", line, err)
+		}
+	})
+}
+
+func TestConsecutiveEventsShareNothingThatDiffers(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNet(t, newGroup(t, "A", "B")).start("n1")
+		follower, err := n.Follow(t.Context(), []string{"*"}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer follower.Close()
+		subscriber := subscribe(t, n, "A", "B")
+
+		one, two := map[string]string{"k": "1"}, map[string]string{"k": "\xff", "cost": "2"}
+		typed := []byte{7, 0, 0, 0, 1, 1, 9}
+		want := []Received{
+			{Topic: "A", Operation: "f", Context: one, Data: []byte("a")},
+			{Topic: "B", Operation: "f", Context: one, Data: []byte("b")},
+			{Topic: "B", Operation: "f", Context: one, Data: typed, Encapsulation: true},
+			{Topic: "B", Operation: "g", Context: two, Cost: 2, Data: []byte{}, Mode: 2, RawContext: proto.NewContext(two)},
+			{Topic: "B", Operation: "message", Context: map[string]string{}, Data: []byte("c")},
+		}
+		for _, r := range want {
+			m := Message{Operation: r.Operation, Context: r.Context, Data: r.Data, Encapsulation: r.Encapsulation, Mode: r.Mode}
+			if err := n.Publish(t.Context(), r.Topic, m); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		for name, reader := range map[string]interface {
+			Next(context.Context) (Line, error)
+			Buffered() bool
+		}{"subscriber": subscriber, "follower": follower} {
+			for i, r := range want {
+				line, err := reader.Next(t.Context())
+				if err != nil || reader.Buffered() != (i < len(want)-1) {
+					t.Fatalf("%s, event %d: buffered is %v: %v", name, i, reader.Buffered(), err)
+				}
+				if name == "follower" {
+					r.Subject = r.Topic
+				}
+				if r.RawContext != nil { // a follower's Context is then not exact
+					r.Context = line.Event.Context
+				}
+				if diff := cmp.Diff(r, *line.Event); diff != "" {
+					t.Errorf("%s, event %d (-want +got):\n%s", name, i, diff)
+				}
+			}
+		}
+	})
 }

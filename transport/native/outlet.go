@@ -21,7 +21,7 @@ type outlet struct {
 	sender
 	node  string
 	stall stall
-	ids   []topics.ID // guarded by Native.mu
+	ids   []topics.ID // sorted; guarded by Native.mu
 	// serial orders the outlets. It is 0 until the first interest arrives, and guarded by Native.mu.
 	serial   uint64
 	closed   atomic.Bool
@@ -97,17 +97,18 @@ func (n *Native) readInterests(ctx context.Context, o *outlet, s Stream) error {
 }
 
 func (n *Native) setTopics(o *outlet, ids []topics.ID) {
+	if !slices.IsSorted(ids) { // the other node is faulty
+		slices.Sort(ids)
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if o.serial > 0 && slices.Equal(o.ids, ids) {
-		return
-	}
+	n.wants.setTopics(o, slices.Compact(ids))
 	if o.serial == 0 {
 		n.lastOutlet++
 		o.serial = n.lastOutlet
+		n.wants.setOutlets(n.outlets)
+		n.notifyChanged()
 	}
-	o.ids = ids
-	n.rebuildInterest()
 }
 
 // acknowledge makes the writer acknowledge seq. It replaces an older acknowledgement that has not been sent yet.
@@ -127,7 +128,9 @@ func (n *Native) dropOutlet(o *outlet) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.outlets, o)
-	n.rebuildInterest()
+	n.wants.setTopics(o, nil)
+	n.wants.setOutlets(n.outlets)
+	n.notifyChanged()
 }
 
 // Drain waits until the events queued for other nodes are sent or ctx is done, and returns how many are left. It is

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"unicode/utf8"
@@ -66,14 +67,18 @@ func (m Message) tail() ([]byte, error) {
 	if m.Mode > proto.ModeIdempotent {
 		return nil, fmt.Errorf("the mode is %d, but must be 0 (normal), 1 (nonmutating) or 2 (idempotent)", m.Mode)
 	}
-	encaps := m.Data
-	if !m.Encapsulation {
-		encaps = Payload(m.Data)
-	} else if !isEncapsulation(encaps) {
+	if m.Encapsulation && !isEncapsulation(m.Data) {
 		return nil, fmt.Errorf("the data is not an Ice encapsulation, which starts with its own size and an encoding")
 	}
-	operation := cmp.Or(m.Operation, DefaultOperation)
-	return proto.AppendTail(nil, operation, m.Mode, proto.NewContext(m.Context), encaps), nil
+
+	const headOverhead = 7 // the operation's size, the mode, and an empty context
+	operation, context := cmp.Or(m.Operation, DefaultOperation), proto.NewContext(m.Context)
+	tail := make([]byte, 0, headOverhead+len(operation)+len(context)+payloadOverhead+len(m.Data))
+	tail = proto.AppendTail(tail, operation, m.Mode, context, nil)
+	if m.Encapsulation {
+		return append(tail, m.Data...), nil
+	}
+	return AppendPayload(tail, m.Data), nil
 }
 
 // Received is an event as delivered to a subscriber.
@@ -93,11 +98,39 @@ type Received struct {
 	RawContext []byte
 }
 
-func received(topic string, ev *delivery.Event) Received {
-	parts := ev.Parts()
-	r := Received{Topic: topic, Operation: string(parts.Operation), Mode: parts.Mode, Cost: ev.Cost,
-		Context: map[string]string{}}
-	for k, v := range parts.Context.All() {
+// decoder turns the events of one reader into their [Received] form. Consecutive events mostly have the same operation and
+// context, which it then shares.
+type decoder struct {
+	last    Received
+	context []byte // the encoding of last.Context
+}
+
+// decode returns a result that points into ev, and is valid until the next call.
+func (d *decoder) decode(topic string, ev *delivery.Event) *Received {
+	parts, r := ev.Parts(), &d.last
+	r.Topic, r.Mode, r.Cost = topic, parts.Mode, ev.Cost
+	if r.Operation != string(parts.Operation) {
+		r.Operation = string(parts.Operation)
+	}
+	if r.Context == nil || !bytes.Equal(d.context, parts.Context) {
+		r.setContext(parts.Context)
+		d.context = append(d.context[:0], parts.Context...)
+	}
+	r.setData(parts.Encaps)
+	return r
+}
+
+func (r *Received) setData(encaps []byte) {
+	data, plain := Data(encaps)
+	if !plain {
+		data = encaps
+	}
+	r.Data, r.Encapsulation = data, !plain
+}
+
+func (r *Received) setContext(encoded proto.Context) {
+	r.Context, r.RawContext = map[string]string{}, nil
+	for k, v := range encoded.All() {
 		if _, twice := r.Context[string(k)]; !twice {
 			r.Context[string(k)] = string(v)
 		}
@@ -106,10 +139,4 @@ func received(topic string, ev *delivery.Event) Received {
 	if !isUTF8(r.Context) {
 		r.RawContext = proto.NewContext(r.Context)
 	}
-	data, plain := Data(parts.Encaps)
-	if !plain {
-		data = parts.Encaps
-	}
-	r.Data, r.Encapsulation = data, !plain
-	return r
 }

@@ -35,6 +35,7 @@ type queue struct {
 	totalMissed  *atomic.Uint64
 	totalRemoved *atomic.Uint64           // counts what a departed reader left behind; may equal totalMissed
 	identity     atomic.Pointer[identity] // nil until the client is known
+	limited      atomic.Bool              // newQueue or setLimits has given it limits; changed under mu
 	unlimited    atomic.Bool              // see endLimits; changed under mu
 
 	mu       sync.Mutex
@@ -81,6 +82,7 @@ func (n *Native) newQueue(owner delivery.Owner, missed *atomic.Uint64) *queue {
 		q.totalRemoved = &n.counts.removed
 	}
 	q.events = n.budget.NewQueue(n.limits, owner)
+	q.limited.Store(n.limits != delivery.Limits{})
 	return q
 }
 
@@ -195,6 +197,7 @@ func (q *queue) setLimits(l delivery.Limits) {
 		return
 	}
 	q.sealed().SetLimits(l)
+	q.limited.Store(l != delivery.Limits{})
 	q.countDrops()
 }
 
@@ -287,6 +290,15 @@ func (b batch) empty() bool { return len(b.items) == 0 && b.missed == 0 && b.gap
 
 // batchBytes limits the size of a batch.
 const batchBytes = 256 << 10
+
+// takeLimit returns how many events an HTTP stream takes at once. With limits that is one, because they must count nearly
+// all events that wait.
+func (q *queue) takeLimit() int {
+	if q.limited.Load() {
+		return 1
+	}
+	return bundleEvents
+}
 
 // take dequeues up to limit events or bundles. The result is valid until the next call.
 func (q *queue) take(limit int) batch {

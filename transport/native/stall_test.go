@@ -225,7 +225,7 @@ func TestStopReportsTheEventsBehindAStalledStreamOnly(t *testing.T) {
 			hub := n.config.Hub.(*delivery.Hub)
 			a, b := newStreams()
 			b.out = make(chan []byte) // never read
-			a.out <- interestFrame(1, []topics.ID{hub.Topic("A").ID()})
+			a.out <- appendInterest(nil, 1, []topics.ID{hub.Topic("A").ID()})
 			go n.Serve(t.Context(), "n2", b)
 			defer a.Abort()
 			virtual.Wait()

@@ -2,6 +2,9 @@ package native
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 
 	"floe/fsm"
@@ -17,6 +20,10 @@ type Subscriber struct {
 	names  map[topics.ID]string
 	gone   map[topics.ID]bool // topics already reported as destroyed; guarded by native.mu
 	queue  *queue
+
+	// Used only by Next.
+	taken   []item // from the queue, and not yet returned
+	decoder decoder
 }
 
 // Line is one item of a subscriber's stream: an event, the losses that preceded it, or both.
@@ -49,7 +56,9 @@ func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, er
 	s.queue = n.newQueue(owner, &n.counts.dropped)
 	s.queue.byTopic = make(map[topics.ID]*tally, len(ids))
 	n.local[s] = struct{}{}
-	n.rebuildInterest()
+	n.wants.addSubscriber(s)
+	s.notifyDestroyed(n.config.Cluster.View().Graph) // Run may have seen that graph already
+	n.notifyChanged()
 	n.mu.Unlock()
 	n.settle(ctx, seq, "")
 	if err := ctx.Err(); err != nil {
@@ -87,20 +96,41 @@ func find(v *fsm.View, names []string) (map[topics.ID]string, error) {
 	return ids, nil
 }
 
-// Next returns the next line, or ctx's error. Do not modify an event's bytes: other subscribers share them.
-func (s *Subscriber) Next(ctx context.Context) (Line, error) {
-	b, err := s.queue.wait(ctx, 1)
-	if err != nil {
-		return Line{}, err
+// ids returns the subscriber's topics in order.
+func (s *Subscriber) ids() []topics.ID { return slices.Sorted(maps.Keys(s.names)) }
+
+// notifyDestroyed tells the subscriber, once, of each of its topics that g lacks. native.mu must be held.
+func (s *Subscriber) notifyDestroyed(g *topics.Graph) {
+	for id, name := range s.names {
+		if g.ByID(id) == nil && !s.gone[id] {
+			s.gone[id] = true
+			s.queue.note(0, fmt.Sprintf("topic %q was destroyed", name))
+		}
 	}
-	line := Line{Missed: b.missed, Gap: b.gap}
-	if len(b.items) > 0 {
-		r := received(s.names[b.items[0].topic], b.items[0].event)
-		line.Event = &r
-		s.native.counts.delivered.Add(1)
+}
+
+// Next returns the next line, or ctx's error. It waits only if no line is queued. The event is valid until the next call.
+// Do not modify it: other subscribers share its bytes, and later events its context.
+func (s *Subscriber) Next(ctx context.Context) (Line, error) {
+	var line Line
+	if len(s.taken) == 0 {
+		b, err := s.queue.wait(ctx, s.queue.takeLimit())
+		if err != nil {
+			return Line{}, err
+		}
+		s.taken, line = b.items, Line{Missed: b.missed, Gap: b.gap}
+		s.native.counts.delivered.Add(uint64(len(b.items)))
+	}
+
+	if len(s.taken) > 0 {
+		line.Event = s.decoder.decode(s.names[s.taken[0].topic], s.taken[0].event)
+		s.taken = s.taken[1:]
 	}
 	return line, nil
 }
+
+// Buffered reports whether the next line has left the queue together with the last one.
+func (s *Subscriber) Buffered() bool { return len(s.taken) > 0 }
 
 // Stop makes Next return io.EOF after the events that are queued now. It returns the number of events that Next will
 // by then have returned or reported as missed, from the start. Any goroutine may call it.
@@ -116,7 +146,8 @@ func (s *Subscriber) Close() {
 	}
 	delete(n.local, s)
 	n.seq++
-	n.rebuildInterest()
+	n.wants.removeSubscriber(s)
+	n.notifyChanged()
 	s.queue.close()
 	s.queue.addTo(n.closed)
 }

@@ -56,7 +56,7 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request, into any) erro
 
 // checkItems rejects JSON with so many items that decoding it would take many times its size in memory.
 func checkItems[T string | []byte](text T) error {
-	if n := httpguard.ShapeOf(text).Items; n > maxItems {
+	if n := httpguard.ShapeOf([]byte(text)).Items; n > maxItems {
 		return statusErrorf(http.StatusRequestEntityTooLarge,
 			"an array or object has %d items, over the limit of %d", n, maxItems)
 	}

@@ -19,6 +19,9 @@ func (IdleStream) Next(ctx context.Context) (api.Event, error) {
 // Poll implements the API's Stream.
 func (IdleStream) Poll() (api.Event, bool) { return api.Event{}, false }
 
+// Buffered implements http.Stream.
+func (IdleStream) Buffered() bool { return false }
+
 // Stop implements the API's Stream.
 func (IdleStream) Stop() uint64 { return 0 }
 

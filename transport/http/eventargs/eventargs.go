@@ -1,23 +1,16 @@
 // Package eventargs converts between the data of the API's events and their values, which are JSON in "args" or text in
-// "call".
+// "call". It writes the events of a stream in any of the three forms.
 package eventargs
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"sync"
 
 	"floe/topics/subject"
 	"floe/transport/http/api"
 	"floe/transport/native"
 	"floe/transport/typed"
 )
-
-// maxCall limits [api.Event.Call], in bytes.
-const maxCall = 16 << 10
 
 // Encapsulation returns the parameters of an event as an Ice subscriber receives them.
 func Encapsulation(ev *api.Received) []byte {
@@ -53,61 +46,4 @@ func Encode(c *typed.Converter, ev *api.Publish, limit int) error {
 
 func refusal(kind api.Kind, ev *api.Publish, cause error) error {
 	return &api.Error{Kind: kind, Message: fmt.Sprintf("cannot encode the args of %.100q: %v", ev.Operation, cause)}
-}
-
-// Lines writes the events of one stream with their values. It is not safe for concurrent use.
-type Lines struct {
-	session typed.Session
-}
-
-// NewLines returns a writer for one stream.
-func NewLines(c *typed.Converter) *Lines { return &Lines{session: c.Session()} }
-
-// WriteCall writes a line that has an event, and adds its values as text. Without definitions it adds nothing.
-func (l *Lines) WriteCall(w io.Writer, line api.Event) error {
-	ev := line.Received
-	var err error
-	line.Call, err = l.session.Text(subjectOf(ev.Topic, ev.Subject), ev.Operation, Encapsulation(ev), maxCall)
-	if err != nil && !errors.Is(err, typed.ErrNoDefinitions) {
-		line.Undecoded = err.Error()
-	}
-	return json.NewEncoder(w).Encode(line)
-}
-
-// scratch holds the buffers of the streams that are writing.
-var scratch = sync.Pool{New: func() any { return new([]byte) }}
-
-// WriteArgs writes a line that has an event, with its args in place of its data. If the event cannot be converted, the line
-// keeps the data, and has the cause.
-func (l *Lines) WriteArgs(w io.Writer, line api.Event) error {
-	buf := scratch.Get().(*[]byte)
-	defer scratch.Put(buf)
-
-	ev := *line.Received
-	args, large, err := l.session.AppendJSON((*buf)[:0], subjectOf(ev.Topic, ev.Subject), []byte(ev.Operation), Encapsulation(&ev))
-	if err != nil {
-		l.session.Report(err)
-		line.Undecoded = err.Error()
-		return json.NewEncoder(w).Encode(line)
-	}
-	*buf = args
-
-	// The JSON encoder would check and copy the args, so they are added to its output. The event is the line's last field.
-	ev.Data, ev.Encapsulation, line.Received = nil, false, &ev
-	head, err := json.Marshal(line)
-	if err != nil {
-		return err
-	}
-	if _, err := w.Write(append(bytes.TrimSuffix(head, []byte("}}")), `,"args":`...)); err != nil {
-		return err
-	}
-
-	for large != nil && large.Len() > 0 {
-		*buf = large.AppendNext((*buf)[:0])
-		if _, err := w.Write(*buf); err != nil {
-			return err
-		}
-	}
-	_, err = w.Write(append(args, "}}\n"...))
-	return err
 }

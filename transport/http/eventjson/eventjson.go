@@ -1,13 +1,14 @@
-// Package eventjson decodes the usual JSON of an event several times faster than encoding/json, which would limit the
-// rate of recording and replaying. It is a shortcut for floe's own use, not a parser: it declines whatever has white
+// Package eventjson encodes and decodes the JSON of an event several times faster than encoding/json, which would limit the
+// rate of streams, recording and replaying. The decoder is a shortcut for floe's own use, not a parser: it declines whatever has white
 // space, escapes, rare fields or errors, and the caller then uses encoding/json.
 package eventjson
 
 import (
 	"bytes"
-	"encoding/base64"
 	"strconv"
 	"unicode/utf8"
+
+	"github.com/segmentio/asm/base64"
 
 	"floe/transport/http/api"
 )
@@ -81,9 +82,10 @@ func (r *reader) string() string {
 
 func (r *reader) base64() []byte {
 	text := r.quoted()
-	data, err := base64.StdEncoding.AppendDecode([]byte{}, text)
-	r.require(err == nil && base64.StdEncoding.EncodedLen(len(data)) == len(text)) // the decoder skips line breaks
-	return data
+	data := make([]byte, base64.StdEncoding.DecodedLen(len(text)))
+	n, err := base64.StdEncoding.Decode(data, text)
+	r.require(err == nil && base64.StdEncoding.EncodedLen(n) == len(text)) // the decoder skips line breaks
+	return data[:n]
 }
 
 func (r *reader) number(bits int) uint64 {

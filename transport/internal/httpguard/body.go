@@ -1,6 +1,7 @@
 package httpguard
 
 import (
+	"bytes"
 	"io"
 	"net/http"
 	"os"
@@ -198,16 +199,12 @@ type Shape struct {
 const maxDepth = 10_000
 
 // ShapeOf measures a JSON text without decoding or validating it.
-func ShapeOf[T string | []byte](text T) (s Shape) {
+func ShapeOf(text []byte) (s Shape) {
 	var open []int // item count of each array or object that is still open
 	for i := 0; i < len(text) && len(open) <= maxDepth; i++ {
 		switch c := text[i]; {
 		case c == '"':
-			for i++; i < len(text) && text[i] != '"'; i++ {
-				if text[i] == '\\' {
-					i++
-				}
-			}
+			i = endOfString(text, i)
 		case c == '[' || c == '{':
 			open = append(open, 0)
 			fallthrough
@@ -223,4 +220,20 @@ func ShapeOf[T string | []byte](text T) (s Shape) {
 		}
 	}
 	return s
+}
+
+// endOfString returns the index of the quote that ends the string at start, or len(text).
+func endOfString(text []byte, start int) int {
+	for end := start + 1; ; end++ {
+		next := bytes.IndexByte(text[end:], '"')
+		if next < 0 {
+			return len(text)
+		}
+		end += next
+
+		backslashes := end - len(bytes.TrimRight(text[:end], `\`))
+		if backslashes%2 == 0 {
+			return end
+		}
+	}
 }

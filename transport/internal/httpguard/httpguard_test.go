@@ -75,7 +75,7 @@ func FuzzShape(f *testing.F) {
 	f.Add(`{"a,\"[":[1,{},"\\",[2,3]],"b":null}`)
 	f.Add(`],"\`)
 	f.Fuzz(func(t *testing.T, text string) {
-		got := ShapeOf(text)
+		got := ShapeOf([]byte(text))
 		if !json.Valid([]byte(text)) {
 			return
 		}

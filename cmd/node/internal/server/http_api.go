@@ -224,7 +224,7 @@ func (f eventsAPI) Subscribe(ctx context.Context, topics []string) (http.Stream,
 	if err != nil {
 		return nil, err
 	}
-	return stream{s}, nil
+	return &stream{Subscriber: s}, nil
 }
 
 // Follow implements http.Patterns.
@@ -233,48 +233,7 @@ func (f eventsAPI) Follow(ctx context.Context, patterns []string, p *access.Perm
 	if err != nil {
 		return nil, eventError(err)
 	}
-	return patternStream{s}, nil
-}
-
-type stream struct{ *native.Subscriber }
-
-// Next returns the next event, or a notice of missed events.
-func (s stream) Next(ctx context.Context) (api.Event, error) {
-	return eventLine(s.Subscriber.Next(ctx))
-}
-
-type patternStream struct{ *native.Follower }
-
-// Next returns the next event, or a notice of missed events.
-func (s patternStream) Next(ctx context.Context) (api.Event, error) {
-	return eventLine(s.Follower.Next(ctx))
-}
-
-// Poll returns the next line if it is already queued.
-func (s stream) Poll() (api.Event, bool) { return pollStream(s) }
-
-// Poll returns the next line if it is already queued.
-func (s patternStream) Poll() (api.Event, bool) { return pollStream(s) }
-
-// pollStream relies on package native, whose streams look at the context only when their queue is empty.
-func pollStream(s http.Stream) (api.Event, bool) {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	ev, err := s.Next(ctx)
-	return ev, err == nil
-}
-
-func eventLine(line native.Line, err error) (api.Event, error) {
-	if err != nil {
-		return api.Event{}, err
-	}
-	ev := api.Event{Missed: line.Missed, Gap: line.Gap}
-	if r := line.Event; r != nil {
-		ev.Received = &api.Received{Topic: r.Topic, Operation: r.Operation, Cost: r.Cost, Context: r.Context,
-			Data: r.Data, Encapsulation: r.Encapsulation, Subject: r.Subject, Mode: &r.Mode,
-			RawContext: r.RawContext, Time: time.Now().UTC()}
-	}
-	return ev, nil
+	return &patternStream{Follower: s}, nil
 }
 
 // Keys collects the gossip encryption keys of all nodes.

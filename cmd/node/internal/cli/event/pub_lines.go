@@ -54,10 +54,11 @@ func lineRange(first, last int) string {
 }
 
 // readLines reads in the background, because a read of stdin cannot be interrupted. next waits for more lines, and
-// returns io.EOF after the last.
+// returns all that have arrived, or io.EOF after the last.
 func readLines(ctx context.Context, in io.Reader) (next func() ([][]byte, error)) {
-	batches, end := make(chan [][]byte), make(chan error, 1)
+	batches, end := make(chan [][]byte, readAhead), make(chan error, 1)
 	go func() {
+		defer close(batches)
 		for lines, err := range textfile.Lines(in, command.PayloadLimit) {
 			if err != nil {
 				end <- err
@@ -66,17 +67,25 @@ func readLines(ctx context.Context, in io.Reader) (next func() ([][]byte, error)
 			select {
 			case batches <- lines:
 			case <-ctx.Done():
+				end <- errInterrupted
 				return
 			}
 		}
 		end <- io.EOF
 	}()
 	return func() ([][]byte, error) {
+		if ctx.Err() != nil {
+			return nil, errInterrupted
+		}
 		select {
-		case lines := <-batches:
+		case lines, more := <-batches:
+			if !more {
+				return nil, <-end
+			}
+			for range len(batches) {
+				lines = append(lines, <-batches...)
+			}
 			return lines, nil
-		case err := <-end:
-			return nil, err
 		case <-ctx.Done():
 			return nil, errInterrupted
 		}
