@@ -5,13 +5,15 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/segmentio/asm/ascii"
 )
 
 // Printable escapes user-supplied text so that it is one line and safe to show on a terminal. Control characters, and
 // characters that are invisible or reorder text, become \n, \t or \uXXXX, as on the web page. Bytes that are not UTF-8
 // become \xXX. Nothing else is changed, so Printable is idempotent.
 func Printable(text string) string {
-	if utf8.ValidString(text) && !strings.ContainsFunc(text, invisible) {
+	if ascii.ValidPrintString(text) || utf8.ValidString(text) && !strings.ContainsFunc(text, invisible) {
 		return text
 	}
 	var b strings.Builder

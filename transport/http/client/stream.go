@@ -54,6 +54,8 @@ type lineStream struct {
 	lines   *bufio.Scanner
 	cancel  context.CancelFunc
 	timer   *time.Timer // cancels the request if the node is unresponsive; stopped between reads
+	// limitsSilence makes each read of body fail after streamIdleTimeout, which then sets wasSilent.
+	limitsSilence, wasSilent bool
 }
 
 // openLines opens a stream that runs until ctx is done or close is called. The node must respond within the given time.
@@ -72,7 +74,8 @@ func (c *Client) openLines(ctx context.Context, address, what string, r request,
 		return nil, err
 	}
 	s := &lineStream{what: what + address, address: address, header: response.Header, body: response.Body,
-		lines: bufio.NewScanner(response.Body), cancel: cancel, timer: timer}
+		cancel: cancel, timer: timer}
+	s.lines = bufio.NewScanner(s)
 	s.lines.Buffer(make([]byte, 0, 64<<10), c.lineLimit)
 	return s, nil
 }
@@ -149,14 +152,28 @@ func usualEvent(line []byte) *api.Received {
 		Data: p.Data, Encapsulation: p.Encapsulation, Mode: p.Mode, Time: p.Time, Via: p.Via}
 }
 
-// readWithTimeout is like read, but fails if no line arrives within streamIdleTimeout.
+// readWithTimeout is like read, but fails if nothing arrives within streamIdleTimeout. The caller's time between reads does
+// not count.
 func (s *lineStream) readWithTimeout(into any) error {
-	s.timer.Reset(streamIdleTimeout)
+	s.limitsSilence = true
 	err := s.read(into)
-	if expired := !s.timer.Stop(); expired && err != nil { // the caller's time between reads does not count
+	s.limitsSilence = false
+	if s.wasSilent && err != nil {
 		err = errorf(api.Unreachable, "%s sent nothing for %v", s.what, streamIdleTimeout)
 	}
 	return err
+}
+
+// Read reads the body for s.lines.
+func (s *lineStream) Read(b []byte) (int, error) {
+	if !s.limitsSilence {
+		return s.body.Read(b)
+	}
+
+	s.timer.Reset(streamIdleTimeout)
+	n, err := s.body.Read(b)
+	s.wasSilent = s.wasSilent || !s.timer.Stop()
+	return n, err
 }
 
 func (s *lineStream) close() {

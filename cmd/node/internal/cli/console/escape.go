@@ -44,6 +44,10 @@ func (e escaped) Format(f fmt.State, verb rune) {
 
 // PrintableLines escapes a text but keeps its line breaks.
 func PrintableLines(text string) Verbatim {
+	if !strings.Contains(text, "\n") {
+		return Verbatim(api.Printable(text))
+	}
+
 	lines := strings.Split(text, "\n")
 	for i := range lines {
 		lines[i] = api.Printable(lines[i])

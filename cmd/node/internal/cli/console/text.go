@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/segmentio/asm/ascii"
 )
 
 // StreamName returns the name of a file argument for messages: stream if the argument is "-".
@@ -32,7 +34,7 @@ func LineText(b []byte) string {
 
 // IsText reports whether b is UTF-8 without control characters other than the given ones.
 func IsText(b []byte, controls string) bool {
-	return utf8.Valid(b) && !strings.ContainsFunc(string(b), func(r rune) bool {
+	return ascii.ValidPrint(b) || utf8.Valid(b) && !strings.ContainsFunc(string(b), func(r rune) bool {
 		return r < ' ' && !strings.ContainsRune(controls, r)
 	})
 }

@@ -8,15 +8,19 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/segmentio/asm/ascii"
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 	"floe/transport/http/eventargs"
+	"floe/transport/http/eventjson"
 	"floe/transport/native"
 	"floe/transport/slice"
 	"floe/transport/typed"
@@ -55,9 +59,8 @@ func runSub(ctx context.Context, s *command.Session, c *command.Call) error {
 	return cmp.Or(p.finish(), err)
 }
 
-// recordedEvent is a line of floe sub --json. api.Publish has the same fields.
-type recordedEvent struct {
-	*api.Received
+// recordedFields follow the fields of an event in a line of floe sub --json. api.Publish has them all.
+type recordedFields struct {
 	Args      json.RawMessage `json:"args,omitempty"`
 	Undecoded string          `json:"undecoded,omitempty"`
 	losses
@@ -79,9 +82,13 @@ type eventPrinter struct {
 	printed     int
 	unwritten   losses
 	missed      uint64
+	encoder     eventjson.Encoder
+	line        []byte // reused for each line
 }
 
 func (p *eventPrinter) reachedLimit() bool { return p.limit > 0 && p.printed >= p.limit }
+
+func (p *eventPrinter) showsPayloads() bool { return p.definitions == nil && !p.wantsValues }
 
 // printLine prints the losses and the event of one line of a stream.
 func (p *eventPrinter) printLine(ev api.Event) error {
@@ -110,7 +117,7 @@ func (p *eventPrinter) notice(text string) {
 // finish writes the losses that no event followed.
 func (p *eventPrinter) finish() (err error) {
 	if p.JSON && p.unwritten != (losses{}) {
-		err = p.record(recordedEvent{})
+		err = p.record(nil, recordedFields{})
 	}
 	if p.missed > 0 {
 		p.notice("missed " + api.Plural(int(p.missed), "event") + " in all")
@@ -122,28 +129,55 @@ func (p *eventPrinter) finish() (err error) {
 func (p *eventPrinter) event(from api.Event) (err error) {
 	ev := from.Received
 	if !p.JSON {
-		_, err = console.Fprintf(p.lines, "%s\t%s\t%d\t%s\t%s\n", ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), p.text(from))
-		return err
+		b := append(append(p.line[:0], api.Printable(ev.Topic)...), '\t')
+		b = append(append(b, api.Printable(ev.Operation)...), '\t')
+		b = append(strconv.AppendInt(b, int64(ev.Cost), 10), '\t')
+		b = append(append(b, api.Printable(contextText(ev.Context))...), '\t')
+		if p.showsPayloads() && !ev.Encapsulation && len(ev.Data) > 0 && ascii.ValidPrint(ev.Data) {
+			return p.write(append(b, ev.Data...)) // as text would, without a copy
+		}
+		return p.write(append(b, p.text(from)...))
 	}
-	line := recordedEvent{Received: ev, Args: ev.Args, Undecoded: from.Undecoded}
+
+	more := recordedFields{Args: ev.Args, Undecoded: from.Undecoded}
 	if p.definitions != nil {
-		if line.Args, err = p.definitions.For(ev.Topic, ev.Subject).JSON(ev.Operation, eventargs.Encapsulation(ev)); err != nil {
-			line.Undecoded = err.Error()
+		if more.Args, err = p.definitions.For(ev.Topic, ev.Subject).JSON(ev.Operation, eventargs.Encapsulation(ev)); err != nil {
+			more.Undecoded = err.Error()
 		}
 	}
-	return p.record(line)
+	return p.record(ev, more)
 }
 
-func (p *eventPrinter) record(line recordedEvent) error {
-	line.losses, p.unwritten = p.unwritten, losses{}
-	b, err := json.Marshal(line)
-	if err != nil {
-		return err
+// record writes a line of a recording, with the losses since the last. ev may be nil.
+func (p *eventPrinter) record(ev *api.Received, more recordedFields) (err error) {
+	more.losses, p.unwritten = p.unwritten, losses{}
+	b, rest := p.line[:0], []byte("}")
+	if more.Args != nil || more.Undecoded != "" || more.losses != (losses{}) {
+		if rest, err = json.Marshal(more); err != nil {
+			return err
+		}
 	}
+
+	if ev != nil {
+		if b, err = p.encoder.AppendOpen(b, ev); err != nil {
+			return err
+		}
+		if rest[0] == '{' { // its fields continue those of the event
+			rest[0] = ','
+		}
+	}
+	b = append(b, rest...)
+
 	if p.terminal {
 		b = []byte(api.Printable(string(b)))
 	}
-	_, err = p.lines.Write(append(b, '\n'))
+	return p.write(b)
+}
+
+// write ends a line, and writes it.
+func (p *eventPrinter) write(line []byte) error {
+	p.line = append(line, '\n')
+	_, err := p.lines.Write(p.line)
 	return err
 }
 
@@ -229,6 +263,10 @@ func (b *lineBuffer) flush() error {
 
 // contextText formats an event's context as key=value pairs, sorted by key.
 func contextText(c map[string]string) string {
+	if len(c) == 0 {
+		return ""
+	}
+
 	parts := make([]string, 0, len(c))
 	for _, k := range slices.Sorted(maps.Keys(c)) {
 		parts = append(parts, k+"="+c[k])
