@@ -241,15 +241,6 @@ func (c *Client) Drain(ctx context.Context, undo bool) (api.Done, error) {
 	return change[api.Done](ctx, c, http.MethodPost, "/v1/drain", nil, api.Drain{Undo: undo})
 }
 
-// Publish publishes one event.
-func (c *Client) Publish(ctx context.Context, p api.Publish) error {
-	if err := checkEvent(p); err != nil {
-		return err
-	}
-	_, err := change[api.Done](ctx, c, http.MethodPost, "/v1/events", nil, p)
-	return err
-}
-
 // Settings returns the responding node's runtime settings.
 func (c *Client) Settings(ctx context.Context) ([]api.Setting, error) {
 	return get[[]api.Setting](ctx, c, "/v1/settings", nil)

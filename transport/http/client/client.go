@@ -13,7 +13,8 @@
 // that is shorter, divided by the number of addresses. A proxy's 502, 503 or 504 counts as a broken connection.
 //
 // A change, an event, an upload or a backup sends a health check in that way, and then goes to the node that responded.
-// So a dead node is reported as unreachable rather than as an unknown outcome. Events go to a draining node last, but
+// So a dead node is reported as unreachable rather than as an unknown outcome. An event needs no check if it follows another's
+// response within a round trip. Events go to a draining node last, but
 // wait for a silent one in its place only once in 30 s. After a failure, a subscription, a watch or a publisher repeats the
 // rule until the timeout has passed. Later calls start at the address after an unresponsive node, so keep one client for
 // all calls.
@@ -106,7 +107,8 @@ type Client struct {
 	first                  *atomic.Int64 // index of the address at which calls start; shared with the copies that Plan makes
 	// stayUntil is the time until which events may go to a draining node first, or nil. It is shared like first.
 	stayUntil *atomic.Pointer[time.Time]
-	plaintext *plaintextHosts // shared like first
+	plaintext *plaintextHosts           // shared like first
+	live      *atomic.Pointer[liveNode] // holds nil unless the last event was accepted; shared like first
 }
 
 // New returns a client. Call Close to release its connections.
@@ -121,7 +123,8 @@ func New(config Config) *Client {
 		TLSClientConfig:     config.TLS,
 	}
 	c := &Client{config: config, answerLimit: answerLimit, lineLimit: lineLimit,
-		first: new(atomic.Int64), stayUntil: new(atomic.Pointer[time.Time]), plaintext: new(plaintextHosts)}
+		first: new(atomic.Int64), stayUntil: new(atomic.Pointer[time.Time]), plaintext: new(plaintextHosts),
+		live: new(atomic.Pointer[liveNode])}
 	c.http = &http.Client{Transport: transport, CheckRedirect: c.checkRedirect}
 	return c
 }
@@ -175,7 +178,7 @@ func (c *Client) avoided(r request) func(http.Header) bool {
 		if until := c.stayUntil.Load(); until != nil && time.Now().Before(*until) {
 			return nil
 		}
-		return func(h http.Header) bool { return h.Get("Floe-Draining") == "true" }
+		return isDraining
 	case local && !r.change:
 		return func(h http.Header) bool { return h.Get("Floe-Member") == "false" }
 	}
