@@ -59,7 +59,7 @@ func decodeJSON(text []byte, limit jsonLimit, into any) error {
 	case len(bytes.TrimSpace(text)) == 0:
 		return errors.New("it is empty, but must be a JSON object")
 	}
-	return explainBodyError(json.Unmarshal(text, into, bodyOptions), into)
+	return explainBodyError(json.Unmarshal(text, into, bodyOptions), text, into)
 }
 
 // bodyOptions read a body as encoding/json does, in one pass. They refuse an unknown field, and text for which that package

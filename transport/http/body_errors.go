@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -27,9 +29,9 @@ var jsonValues = map[jsontext.Kind]string{
 }
 
 // explainBodyError rewords an error of the JSON decoder, in terms of the request and not of Go. into is the decoder's target.
-func explainBodyError(err error, into any) error {
+func explainBodyError(err error, text []byte, into any) error {
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		return explainSyntax(syntax)
+		return explainSyntax(syntax, text)
 	}
 	wrong, ok := errors.AsType[*json.SemanticError](err)
 	switch {
@@ -46,18 +48,22 @@ func fieldPath(at jsontext.Pointer) string {
 	return fmt.Sprintf("%.200s", strings.Join(slices.Collect(at.Tokens()), "."))
 }
 
-// explainSyntax tells the causes apart by their texts, because the decoder exports no values for them.
-func explainSyntax(err *jsontext.SyntacticError) error {
+var trailingComma = regexp.MustCompile(`^,\s*[\]}]`)
+
+// explainSyntax recognizes a surrogate by the error's text, because the decoder exports no value for it.
+func explainSyntax(err *jsontext.SyntacticError, text []byte) error {
 	where := ""
 	if err.JSONPointer != "" {
 		where = fmt.Sprintf(" in %q", fieldPath(err.JSONPointer))
 	}
 
 	switch cause := fmt.Sprint(err.Err); {
-	case strings.Contains(cause, "invalid UTF-8"):
+	case !utf8.Valid(text):
 		return errors.New("it is not UTF-8" + where)
 	case strings.Contains(cause, "surrogate"):
 		return errors.New(`a \u escape is an unpaired surrogate` + where)
+	case trailingComma.Match(text[min(int(err.ByteOffset), len(text)):]):
+		return errors.New("it is not JSON: a comma follows the last item" + where)
 	default:
 		return fmt.Errorf("it is not JSON: %s%s", cause, where)
 	}

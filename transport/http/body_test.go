@@ -137,6 +137,8 @@ func TestBadBodyIsExplainedByItsField(t *testing.T) {
 	for body, want := range map[string]string{
 		` `:                                   "it is empty",
 		`[]`:                                  "it must be an object, not an array",
+		`{"topic":"A", }`:                     "a comma follows the last item",
+		"\xff\xfe{\x00}\x00":                  "it is not UTF-8",
 		`{"topic":"A"} {}`:                    "it is not JSON",
 		`{"topic":"A","text":`:                "it is not JSON",
 		`{"topic":null,"subject":null}`:       `the field "topic" is missing`,

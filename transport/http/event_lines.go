@@ -44,8 +44,8 @@ func (s *eventService) decodeLine(line []byte) (api.Publish, error) {
 	}
 	var event api.Publish
 	err := decodeJSON(line, s.eventLimit(), &event)
-	if err == nil {
-		err = requireFields(line, &event, []string{"topic|subject"})
+	if err == nil && event.Subject == "" {
+		err = requireFields(line, &event, []string{"topic"})
 	}
 	return event, err
 }
