@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"floe/cluster/wake"
@@ -34,6 +35,10 @@ type replica struct {
 	standing standing.Source
 	behind   func(ctx context.Context, index uint64) []string
 	visible  fsm.TopicCounter
+
+	// See announceStop.
+	stopping    atomic.Bool
+	lastPublish atomic.Pointer[time.Time]
 }
 
 // localNode is the part of [Nodes] that describes this node.

@@ -100,7 +100,7 @@ func (rt *router) refuse(w http.ResponseWriter, r *http.Request, pattern string,
 // serveAuthorized authorizes and validates a request, and then calls the endpoint's handler. Access is decided from the
 // local replica. That may lag, so [replica.readAll] and [replica.change] decide again.
 func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Request) error {
-	rt.replica.markDraining(w.Header())
+	rt.replica.markDraining(w.Header(), r)
 	if e.role == public {
 		return e.serve(rt.replica, w, r)
 	}

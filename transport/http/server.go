@@ -89,8 +89,9 @@ func (s *Server) Serve(l net.Listener) error { return s.servers.serveAPI(l) }
 // ServeHealth serves only the health checks and /metrics, without TLS. It runs until Shutdown, and then returns nil.
 func (s *Server) ServeHealth(l net.Listener) error { return s.servers.serveHealth(l) }
 
-// Shutdown closes all streams and waits for requests in flight. If ctx expires first, it closes their connections.
+// Shutdown lets busy publishers move, closes all streams and waits for requests in flight. If ctx expires first, it closes their connections.
 func (s *Server) Shutdown(ctx context.Context) error {
+	s.router.replica.announceStop(ctx)
 	s.stopStreams()
 	err := errors.Join(s.servers.api.Shutdown(ctx), s.servers.health.Shutdown(ctx))
 	if err != nil {

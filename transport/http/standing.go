@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
+	"time"
 
 	"floe/cluster"
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/internal/auth"
@@ -113,10 +116,24 @@ func (p *replica) markOutsider(h http.Header) {
 	}
 }
 
-// markDraining tells the client if this node is draining, so that it can publish at another.
-func (p *replica) markDraining(h http.Header) {
-	if p.standing.Now().Phase == standing.Draining {
+// markDraining tells the client if this node is draining or about to stop, so that it can publish at another.
+func (p *replica) markDraining(h http.Header, r *http.Request) {
+	if p.stopping.Load() || p.standing.Now().Phase == standing.Draining {
 		h.Set("Floe-Draining", "true")
+	} else if r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/v1/events") {
+		p.lastPublish.Store(new(time.Now()))
+	}
+}
+
+// stopNotice is how long a stopping node waits for the next event of a busy publisher. It exceeds most round trips.
+const stopNotice = 250 * time.Millisecond
+
+// announceStop marks all further responses, and waits for the publishers that have yet to see one. Their next event may be
+// on its way, and its outcome would be unknown if the connection closed.
+func (p *replica) announceStop(ctx context.Context) {
+	p.stopping.Store(true)
+	if last := p.lastPublish.Load(); last != nil {
+		wake.After(ctx, stopNotice-time.Since(*last))
 	}
 }
 

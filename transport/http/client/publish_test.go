@@ -115,3 +115,39 @@ func TestBusyPublisherLeavesANodeThatRefusesOrDrains(t *testing.T) {
 		p.mustPublish()
 	})
 }
+
+func TestBusyPublisherLosesNothingWhenItsNodeStops(t *testing.T) {
+	for phase := range 8 {
+		memnet.Run(t, fmt.Sprint(phase), func(t *testing.T) {
+			p := startBusyPublisher(t)
+			stopped := make(chan error, 1)
+			time.AfterFunc(time.Duration(phase)*latency/4, func() {
+				m := p.machines[0]
+				err := m.process.Load().server.Shutdown(t.Context())
+				m.process.Load().port.Close()
+				stopped <- err
+			})
+			for range 100 {
+				p.mustPublish()
+			}
+			if err := <-stopped; err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestNodeWithoutARecentPublisherStopsAtOnce(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := startBusyPublisher(t)
+		time.Sleep(time.Second)
+		if _, err := p.client.Topics(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		began := time.Now()
+		if err := p.machines[0].process.Load().server.Shutdown(t.Context()); err != nil || time.Since(began) > latency {
+			t.Errorf("the stop took %v: %v", time.Since(began), err)
+		}
+	})
+}
