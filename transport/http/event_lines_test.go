@@ -8,9 +8,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
+	"floe/topics/access"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
@@ -272,5 +274,44 @@ func TestArgsAreEncodedOrRefused(t *testing.T) {
 		if len(fake.published) > 0 {
 			t.Errorf("published %+v", fake.published)
 		}
+	}
+}
+
+// batchStream has two batches of two events, and calls taken when it begins one.
+type batchStream struct {
+	events
+	apitest.IdleStream
+	returned int
+	taken    func()
+}
+
+func (s *batchStream) Subscribe(context.Context, []string) (floehttp.Stream, error) { return s, nil }
+func (s *batchStream) Buffered() bool                                               { return s.returned%2 == 1 }
+
+func (s *batchStream) Poll() (api.Event, bool) {
+	if s.returned == 4 {
+		return api.Event{}, false
+	}
+	if !s.Buffered() {
+		s.taken()
+	}
+	s.returned++
+	return api.Event{Missed: uint64(s.returned % 2), Received: &api.Received{Topic: "A", Cost: int32(s.returned)}}, true
+}
+
+func TestStreamWritesAWholeBatchAndNoneThatFollowsAWithdrawal(t *testing.T) {
+	stream := new(batchStream)
+	w := newFixture(t, func(c *floehttp.Config) { c.Events = stream })
+	w.group.Must(fsm.CreateTopic{Name: "A"})
+	stream.taken = func() {
+		if stream.returned > 0 {
+			w.group.Must(fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous}})
+		}
+	}
+
+	lines := strings.Split(w.stream(t, "/v1/events?topic=A", time.Minute), "\n")
+	if len(lines) != 5 || !strings.HasPrefix(lines[1], `{"missed":1,"event":{"topic":"A","operation":"","cost":1,`) ||
+		!strings.Contains(lines[2], `"cost":2,`) || !strings.HasPrefix(lines[3], `{"error":`) {
+		t.Errorf("got %q", lines)
 	}
 }

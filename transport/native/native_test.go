@@ -17,6 +17,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
+	"floe/topics/subject"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
@@ -498,22 +499,23 @@ func TestSubscriberIsToldOfATopicThatIsDestroyedWhileItSubscribes(t *testing.T) 
 
 func TestConsecutiveEventsShareNothingThatDiffers(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		n := newNet(t, newGroup(t, "A", "B")).start("n1")
+		n := newNet(t, newGroup(t, "A", "B b")).start("n1")
 		follower, err := n.Follow(t.Context(), []string{"*"}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer follower.Close()
-		subscriber := subscribe(t, n, "A", "B")
+		subscriber := subscribe(t, n, "A", "B b")
 
 		one, two := map[string]string{"k": "1"}, map[string]string{"k": "\xff", "cost": "2"}
 		typed := []byte{7, 0, 0, 0, 1, 1, 9}
 		want := []Received{
+			{Topic: "A", Operation: "message", Context: map[string]string{}, Data: []byte("first")},
 			{Topic: "A", Operation: "f", Context: one, Data: []byte("a")},
-			{Topic: "B", Operation: "f", Context: one, Data: []byte("b")},
-			{Topic: "B", Operation: "f", Context: one, Data: typed, Encapsulation: true},
-			{Topic: "B", Operation: "g", Context: two, Cost: 2, Data: []byte{}, Mode: 2, RawContext: proto.NewContext(two)},
-			{Topic: "B", Operation: "message", Context: map[string]string{}, Data: []byte("c")},
+			{Topic: "B b", Operation: "f", Context: one, Data: []byte("b")},
+			{Topic: "B b", Operation: "f", Context: one, Data: typed, Encapsulation: true},
+			{Topic: "B b", Operation: "g", Context: two, Cost: 2, Data: []byte{}, Mode: 2, RawContext: proto.NewContext(two)},
+			{Topic: "B b", Operation: "message", Context: map[string]string{}, Data: []byte("c")},
 		}
 		for _, r := range want {
 			m := Message{Operation: r.Operation, Context: r.Context, Data: r.Data, Encapsulation: r.Encapsulation, Mode: r.Mode}
@@ -532,7 +534,7 @@ func TestConsecutiveEventsShareNothingThatDiffers(t *testing.T) {
 					t.Fatalf("%s, event %d: buffered is %v: %v", name, i, reader.Buffered(), err)
 				}
 				if name == "follower" {
-					r.Subject = r.Topic
+					r.Subject = string(subject.Append(nil, r.Topic))
 				}
 				if r.RawContext != nil { // a follower's Context is then not exact
 					r.Context = line.Event.Context
@@ -540,6 +542,42 @@ func TestConsecutiveEventsShareNothingThatDiffers(t *testing.T) {
 				if diff := cmp.Diff(r, *line.Event); diff != "" {
 					t.Errorf("%s, event %d (-want +got):\n%s", name, i, diff)
 				}
+			}
+		}
+	})
+}
+
+func TestTopicIsUnwantedOnceItsLastSubscriberHasClosed(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t, "A", "B"))
+		here, there := net.start("n1"), net.start("n2")
+		subscribe(t, here, "B")
+		first, second := subscribe(t, here, "A"), subscribe(t, here, "A")
+		id := first.id("A")
+		for i, s := range []*Subscriber{first, second} {
+			s.Close()
+			time.Sleep(time.Second)
+			if want := i == 0; here.Wants(id) != want || there.Wants(id) != want {
+				t.Errorf("after %d have closed, the nodes want the topic: %v and %v", i+1, here.Wants(id), there.Wants(id))
+			}
+		}
+	})
+}
+
+func TestSubscriberTakesOneEventAtATimeUnderLimits(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNet(t, newGroup(t, "A")).start("n1")
+		earlier := subscribe(t, n, "A")
+		n.SetQueue(10, 0)
+		later := subscribe(t, n, "A")
+		for range 2 {
+			if err := n.Publish(t.Context(), "A", Message{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, s := range []*Subscriber{earlier, later} {
+			if _, err := s.Next(t.Context()); err != nil || s.Buffered() {
+				t.Errorf("buffered is %v: %v", s.Buffered(), err)
 			}
 		}
 	})

@@ -11,11 +11,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/syncbuf"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -159,4 +161,24 @@ func TestPubLinesFailsOverWithoutDuplicates(t *testing.T) {
 	}
 	input.Close()
 	wait(3, "warning: line 3: outcome unknown")
+}
+
+func TestLinesThatHaveArrivedAreReturnedTogetherAndInOrder(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const text = "1\n2\n3\n4\n5\n6\n7\n8\n9\n"
+		next := readLines(t.Context(), iotest.OneByteReader(strings.NewReader(text)))
+		virtual.Wait()
+
+		var got [][]byte
+		lines, err := next()
+		if len(lines) < readAhead {
+			t.Errorf("got %q at first, want at least %d lines", lines, readAhead)
+		}
+		for ; err == nil; lines, err = next() {
+			got = append(got, lines...)
+		}
+		if string(bytes.Join(got, []byte("\n")))+"\n" != text || err != io.EOF {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
 }
