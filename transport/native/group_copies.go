@@ -16,13 +16,17 @@ const (
 	minCopyBytes = 128 << 10
 	// stepBytes is how much a sender takes before it checks for room again. One event may be larger.
 	stepBytes = 64 << 10
+	// maxSteps is how many senders may be between finding room in a queue and using it. A new worker wakes the senders of all its
+	// groups at once, and each would otherwise add a step.
+	maxSteps = 2
 )
 
 // copies tracks the events of durable queue groups in one queue, and the senders that wait for room there. Other messages do
-// not count, or a flood of them would starve the groups. It is guarded by queue.mu, except for bytes.
+// not count, or a flood of them would starve the groups. It is guarded by queue.mu, except for the atomic fields.
 type copies struct {
 	list  []queuedCopy // oldest first
 	bytes atomic.Int64 // of those
+	steps atomic.Int32 // see beginStep
 
 	waiting   []*groupSender // in the order of their turns
 	isWaiting map[*groupSender]bool
@@ -43,6 +47,37 @@ func memoryIsShort(b *delivery.Budget) bool {
 func (q *queue) hasRoomForCopies() bool {
 	bytes := q.copies.bytes.Load()
 	return bytes < minCopyBytes || bytes < maxCopyBytes && !memoryIsShort(q.budget)
+}
+
+// beginStep reports whether a sender may add a step. If so, it must call endStep afterwards.
+func (q *queue) beginStep() bool {
+	for {
+		steps := q.copies.steps.Load()
+		if steps == maxSteps {
+			return false
+		}
+		if q.copies.steps.CompareAndSwap(steps, steps+1) {
+			break
+		}
+	}
+	if q.hasRoomForCopies() {
+		return true
+	}
+	q.endStep()
+	return false
+}
+
+func (q *queue) endStep() {
+	if q.copies.steps.Add(-1) == maxSteps-1 {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.startTurns()
+	}
+}
+
+// mayGiveTurn needs q.mu.
+func (q *queue) mayGiveTurn() bool {
+	return len(q.copies.waiting) > 0 && q.copies.steps.Load() < maxSteps && q.hasRoomForCopies()
 }
 
 // noteCopy counts the bundle that was just offered as a copy. q.mu must be held.
@@ -88,7 +123,7 @@ func (q *queue) awaitRoom(s *groupSender) {
 
 // startTurns needs q.mu.
 func (q *queue) startTurns() {
-	if c := &q.copies; len(c.waiting) > 0 && !c.hasUsher && q.hasRoomForCopies() {
+	if c := &q.copies; !c.hasUsher && q.mayGiveTurn() {
 		c.hasUsher = true
 		go q.giveTurns()
 	}
@@ -106,7 +141,7 @@ func (q *queue) nextTurn() *groupSender {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	c := &q.copies
-	if len(c.waiting) == 0 || !q.hasRoomForCopies() {
+	if !q.mayGiveTurn() {
 		c.hasUsher = false
 		return nil
 	}

@@ -351,3 +351,35 @@ func TestClosedQueueWakesItsSenders(t *testing.T) {
 		}
 	})
 }
+
+func TestSenderWaitsForTheStepsOfOthers(t *testing.T) {
+	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
+		worker := connect(t, c.nodes[at].Native, "orders billing")
+		defer worker.EndAnswers()
+		var received atomic.Int64
+		c.consume(worker, 0, func(*Msg) { received.Add(1) })
+		time.Sleep(time.Second)
+		q := worker.queue
+		for o := range c.nodes[0].outlets {
+			if at != 0 {
+				q = o.queue
+			}
+		}
+		for range maxSteps {
+			if !q.beginStep() {
+				t.Fatal("an empty queue refuses a step")
+			}
+		}
+
+		c.publish(0, "e", 3)
+		time.Sleep(time.Second)
+		if n := received.Load(); n != 0 {
+			t.Errorf("%d events were sent, although other senders may fill the queue", n)
+		}
+		q.endStep()
+		virtual.Wait()
+		if n := received.Load(); n != 3 {
+			t.Errorf("%d events were sent after a step had ended, want 3", n)
+		}
+	})
+}

@@ -182,22 +182,32 @@ func (s *groupSender) noticeWorker() {
 // sendRepeats sends the repeats that are due.
 func (s *groupSender) sendRepeats() {
 	for _, free := s.nodes.freePlaces(s.prefetch); free > 0 && s.flight.hasWaitingRepeats(); free-- {
-		to, found := s.findTarget(true)
-		if !found {
+		if !s.sendRepeat() {
 			return
 		}
-		p := s.flight.nextRepeat()
-		if p == nil {
-			return
-		}
-		ev, err := s.receiver.Load(p.event)
-		if err != nil {
-			s.flight.giveBack(p)
-			s.Ready(nil)
-			return
-		}
-		s.deliver(ev, p, to)
 	}
+}
+
+// sendRepeat reports whether it has sent a repeat.
+func (s *groupSender) sendRepeat() bool {
+	to, found := s.findTarget(true)
+	if !found {
+		return false
+	}
+	defer to.endStep()
+
+	p := s.flight.nextRepeat()
+	if p == nil {
+		return false
+	}
+	ev, err := s.receiver.Load(p.event)
+	if err != nil {
+		s.flight.giveBack(p)
+		s.Ready(nil)
+		return false
+	}
+	s.deliver(ev, p, to)
+	return true
 }
 
 // sendNew sends events from the backlog, and reports whether there may be more to send.
@@ -212,6 +222,7 @@ func (s *groupSender) sendNew() (more bool) {
 	if !found {
 		return false
 	}
+	defer to.endStep()
 
 	events = min(events, to.room)
 	s.taken = s.receiver.Take(s.taken[:0], events, min(bytes, stepBytes))

@@ -13,6 +13,24 @@ type target struct {
 	room     int           // how many events it may get now
 }
 
+// queue returns the queue that gets the event, or nil if there is no member.
+func (t target) queue() *queue {
+	switch {
+	case t.via != nil:
+		return t.via.queue
+	case t.worker != nil:
+		return t.worker.client.queue
+	}
+	return nil
+}
+
+// endStep follows the use of a result of findTarget.
+func (t target) endStep() {
+	if q := t.queue(); q != nil {
+		q.endStep()
+	}
+}
+
 // choice holds what the target of one event depends on.
 type choice struct {
 	isRepeat bool
@@ -46,12 +64,16 @@ func (o *obstacles) reset() {
 	o.queues, o.until = o.queues[:0], 0
 }
 
-// findTarget returns the target of the next event. If none has room, it arranges for the sender to be woken.
+// findTarget returns the target of the next event, and begins a step there. If none has room, it arranges for the sender to be woken.
 func (s *groupSender) findTarget(isRepeat bool) (to target, found bool) {
 	now := s.native.budget.Now()
 	to = s.chooseTarget(choice{isRepeat: isRepeat, share: cmp.Or(s.prefetch, groupWindow/2), now: now})
 	if to.room > 0 {
-		return to, true
+		q := to.queue()
+		if q == nil || q.beginStep() {
+			return to, true
+		}
+		s.obstacles.queues = append(s.obstacles.queues, q)
 	}
 
 	for _, q := range s.obstacles.queues {
