@@ -31,7 +31,9 @@ func (v *View) AccessOf(a Author) topics.Digest {
 	return topics.Hash("author", func(w *topics.RecordWriter) {
 		if name, isToken := access.TokenName(a.Name); isToken {
 			token, _ := v.tokenNamed(name)
-			w.Text(string(token.Hash))
+			for _, s := range token.secrets() {
+				w.Text(string(s.Hash))
+			}
 		}
 		if a.Open && v.HasRights() {
 			w.Text("needs a token")

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"context"
 	"net/netip"
 	"slices"
@@ -65,14 +64,14 @@ func (v *View) tokenNamed(name string) (Token, bool) {
 	return v.Tokens[i], true
 }
 
-// losesToken reports whether an access token of old is missing in next, or has another secret there.
+// losesToken reports whether an access token of old is missing in next, or lacks one of its secrets there.
 func losesToken(old, next *View) bool {
 	if len(old.Tokens) == 0 || len(old.Tokens) == len(next.Tokens) && &old.Tokens[0] == &next.Tokens[0] {
 		return false // each change copies the list
 	}
 	return slices.ContainsFunc(old.Tokens, func(t Token) bool {
 		now, _ := next.tokenNamed(t.Name)
-		return !t.Joins() && !bytes.Equal(t.Hash, now.Hash)
+		return !t.Joins() && slices.ContainsFunc(t.secrets(), func(s Secret) bool { return !now.hasSecret(s.Hash) })
 	})
 }
 

@@ -116,6 +116,8 @@ func golden() map[string]fsm.Command {
 			Drop: []string{"anonymous"}, Default: "deny"},
 		"set-token-granted": fsm.SetToken{Token: fsm.Token{Name: "ci", Role: fsm.RolePublish, Hash: fsm.HashToken("secret")},
 			Grant: &access.Grant{Publish: []string{"a.>"}}},
+		"renew-token":           fsm.RenewToken{Name: "ci", Secret: fsm.Secret{Hash: fsm.HashToken("new"), Made: 1, Ends: 2}, By: &fsm.Requester{Address: "10.0.0.1"}},
+		"retire-secrets":        fsm.RetireSecrets{Name: "ci"},
 		"drop-token-by":         fsm.DropToken{Name: "ci", By: &fsm.Requester{Address: "10.0.0.1"}},
 		"subscribe-owned":       fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: id, Owner: "10.0.5.1"}},
 		"commit-restore-access": fsm.CommitRestore{Restore: 7, Parts: 2, Access: true},

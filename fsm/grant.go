@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"slices"
 
 	"floe/topics"
@@ -130,7 +129,7 @@ func (v *View) canAdminister(by *Requester) bool {
 func (v *View) AddAccess(backup *View) (next *View, skipped []string, err error) {
 	next = new(*v)
 	for _, t := range backup.Tokens {
-		same := func(o Token) bool { return o.Name == t.Name || bytes.Equal(o.Hash, t.Hash) }
+		same := func(o Token) bool { return o.Name == t.Name || o.hasSecret(t.Hash) }
 		if slices.ContainsFunc(v.Tokens, same) {
 			skipped = append(skipped, access.Token(t.Name))
 		} else if !t.Joins() {

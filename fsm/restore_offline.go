@@ -31,6 +31,7 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 		// Narrowed stays zero: the node knows of no withdrawal that a cluster restored from this backup could lack.
 		d.Restoration.Kept = v.accessDate()
 	}
+	d.Version = max(d.Version, versionOfTokens(d.Tokens...))
 	d.at = d.Index + d.Shift
 	d.Distribution.Version = old.Distribution.Version
 	d.setStandby(old.Distribution.Standby && !old.Distribution.Copy) // o has the current verdict on the original

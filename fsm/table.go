@@ -68,6 +68,8 @@ const (
 	KindSetSlice
 	KindDropSlice
 	KindVacateApps
+	KindRenewToken
+	KindRetireSecrets
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -148,11 +150,17 @@ var commands = [...]spec{
 				versionIf(o.Groups, Version10), versionIf(o.Version11, Version11))
 		})},
 	KindKeepAccess: {name: "access_kept", decode: read[KeepAccess], since: Version8, origin: OriginNode, history: true,
-		text: "use the tokens and grants that a restored node has kept"},
+		text: "use the tokens and grants that a restored node has kept", needs: of(func(o KeepAccess) uint32 { return versionOfTokens(o.Tokens...) })},
 
 	KindSetToken: {name: "token", decode: read[SetToken], since: Version3, origin: OriginClient,
 		text: "add token %q", subject: of(func(o SetToken) string { return o.Token.Name }),
-		needs: of(func(o SetToken) uint32 { return versionIf(o.Grant != nil || o.By != nil, Version5) })},
+		needs: of(func(o SetToken) uint32 {
+			return max(versionIf(o.Grant != nil || o.By != nil, Version5), versionOfTokens(o.Token))
+		})},
+	KindRenewToken: {name: "token_renewed", decode: read[RenewToken], since: Version12, origin: OriginClient,
+		text: "renew token %q", subject: of(func(o RenewToken) string { return o.Name })},
+	KindRetireSecrets: {name: "token_retired", decode: read[RetireSecrets], since: Version12, origin: OriginClient,
+		text: "retire the former secrets of token %q", subject: of(func(o RetireSecrets) string { return o.Name })},
 	KindDropToken: {name: "token_gone", decode: read[DropToken], since: Version3, origin: OriginClient,
 		text: "remove token %q", subject: of(func(o DropToken) string { return o.Name }),
 		needs: of(func(o DropToken) uint32 { return versionIf(o.By != nil, Version5) })},

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -24,18 +23,22 @@ type Token struct {
 	Name string `codec:"n"`
 	// Role is the holder's role, or "" for a join token.
 	Role Role `codec:"r,omitempty"`
-	// Hash is the SHA-256 of the secret.
+	// Hash is the SHA-256 of the newest secret.
 	Hash []byte `codec:"h"`
-	// Made and Ends are the creation and expiry times in Unix nanoseconds. If Ends is 0, the token never expires.
+	// Made and Ends are its creation and expiry times in Unix nanoseconds. If Ends is 0, it never expires.
 	Made int64 `codec:"m,omitempty"`
 	Ends int64 `codec:"e,omitempty"`
+	// Former lists the secrets that [RenewToken] has left valid, oldest first. It needs [Version12].
+	Former []Secret `codec:"f,omitempty"`
 }
 
 // Joins reports whether t is a join token, which lets one node join the cluster.
 func (t Token) Joins() bool { return t.Role == "" }
 
-// Ended reports whether the token has expired at the given time.
-func (t Token) Ended(now time.Time) bool { return t.Ends != 0 && now.UnixNano() >= t.Ends }
+// Ended reports whether all secrets of the token have expired at the given time.
+func (t Token) Ended(now time.Time) bool {
+	return t.Newest().Ended(now) && !slices.ContainsFunc(t.Former, func(s Secret) bool { return !s.Ended(now) })
+}
 
 // HashToken returns the hash under which the state stores a secret.
 func HashToken(secret string) []byte {
@@ -43,20 +46,23 @@ func HashToken(secret string) []byte {
 	return sum[:]
 }
 
-// Token returns the token with the given secret, if any. Its running time reveals nothing about any secret.
+// Token returns the token with the given secret, if any, as if it had no other. Its running time reveals nothing about any secret.
 func (v *View) Token(secret string) (Token, bool) { return v.tokenOf(HashToken(secret)) }
 
 func (v *View) tokenOf(hash []byte) (Token, bool) {
-	found := -1
+	var found Token
 	for i := range v.Tokens {
-		if subtle.ConstantTimeCompare(v.Tokens[i].Hash, hash) == 1 {
-			found = i
+		t := &v.Tokens[i]
+		if subtle.ConstantTimeCompare(t.Hash, hash) == 1 {
+			found = t.withOnly(t.Newest())
+		}
+		for _, s := range t.Former {
+			if subtle.ConstantTimeCompare(s.Hash, hash) == 1 {
+				found = t.withOnly(s)
+			}
 		}
 	}
-	if found < 0 {
-		return Token{}, false
-	}
-	return v.Tokens[found], true
+	return found, found.Hash != nil
 }
 
 // TakesTokens reports whether the cluster version supports tokens.
@@ -105,6 +111,8 @@ func (t Token) check() error {
 		detail = "a name has 1 to 64 letters, digits, '.', '_' and '-', a letter or digit first"
 	case len(t.Hash) != sha256.Size:
 		detail = fmt.Sprintf("a hash of %d bytes", len(t.Hash))
+	case !t.hasValidFormer():
+		detail = "its former secrets are invalid"
 	case !t.Joins() && !t.Role.Includes(RoleRead):
 		detail = fmt.Sprintf("no role %q", t.Role)
 	case t.Joins() && t.Ends == 0:
@@ -125,7 +133,7 @@ func (o SetToken) apply(d *draft) (Result, error) {
 		isRenewed := d.Version >= Version8 && t.Name == o.Token.Name && !o.Token.Joins()
 		return t.Ended(made) && (t.Joins() || isRenewed)
 	})
-	if slices.ContainsFunc(kept, func(t Token) bool { return t.Name == o.Token.Name || bytes.Equal(t.Hash, o.Token.Hash) }) {
+	if slices.ContainsFunc(kept, func(t Token) bool { return t.Name == o.Token.Name || t.hasSecret(o.Token.Hash) }) {
 		return Result{}, refuse(ErrTokenExists, o.Token.Name)
 	}
 	if len(kept) >= MaxTokens && d.Version >= Version6 {

@@ -32,6 +32,7 @@ type apiChecker struct {
 
 // apiRequest is one HTTP request.
 type apiRequest struct {
+	token       string
 	method, url string
 	body        []byte
 	headers     bool // include the response headers in the output
@@ -188,6 +189,9 @@ func (a *apiChecker) call(r apiRequest) string {
 	req, err := http.NewRequestWithContext(ctx, r.method, "http://"+r.url, bytes.NewReader(r.body))
 	if err != nil {
 		a.t.Fatal(err)
+	}
+	if r.token != "" {
+		req.Header.Set("Authorization", "Bearer "+r.token)
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
@@ -433,6 +437,21 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	fresh := startReady(a.t, "fresh")
 	a.call(apiRequest{method: "POST", url: fresh.HTTP() + "/v1/restore/plan", body: backup})
 	a.call(apiRequest{method: "POST", url: fresh.HTTP() + "/v1/restore", body: backup})
+	a.renewal(fresh)
+}
+
+// renewal turns on authentication at a node, and replaces the secret of a token.
+func (a *apiChecker) renewal(n *floetest.Node) {
+	a.t.Helper()
+	root := strings.TrimSpace(n.Must("token", "add", "root", "--role", "cluster"))
+	do := func(method, path, body string) {
+		a.t.Helper()
+		a.call(apiRequest{method: method, url: n.HTTP() + path, body: []byte(body), token: root})
+	}
+	do("POST", "/v1/tokens", `{"name":"job","role":"read"}`)
+	do("POST", "/v1/tokens/secrets", `{"name":"job","ttl_seconds":60}`)
+	do("DELETE", "/v1/tokens/secrets/plan?name=job", "")
+	do("DELETE", "/v1/tokens/secrets?name=job", "")
 }
 
 // membership joins two nodes to the cluster, then removes one of them and has the other leave.

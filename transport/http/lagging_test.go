@@ -141,9 +141,10 @@ func validInput(t *testing.T, e endpoint) func(*http.Request) {
 		"setMEIDs": `{"owner":"h:1","meids":["g"]}`, "deleteMEIDs": `{"meids":["g"]}`, "importRouteManager": `{"texts":["x"]}`,
 		"setPolicy": `{"pattern":"a","durable":true}`, "revert": `{"to":1,"check":true}`, "remove": `{"id":"n2"}`,
 		"restore": bodyFor(source, "root", "/v1/backup"), "changeKeys": `{"do":"use","id":"k"}`,
-		"loadSlice": `{"files":[{"name":"A.ice","text":"interface I { void f(); }"}]}`,
-		"addGroup":  `{"topic":"a","name":"g"}`,
-		"addToken":  `{"name":"new","role":"read"}`, "setGrant": `{"who":"anonymous"}`, "setAccessDefault": `{"default":"deny"}`,
+		"loadSlice":  `{"files":[{"name":"A.ice","text":"interface I { void f(); }"}]}`,
+		"addGroup":   `{"topic":"a","name":"g"}`,
+		"renewToken": `{"name":"root"}`,
+		"addToken":   `{"name":"new","role":"read"}`, "setGrant": `{"who":"anonymous"}`, "setAccessDefault": `{"default":"deny"}`,
 		"revokeCertificate": `{"id":"` + strings.Repeat("0", 32) + `","who":"cert:c"}`,
 	}[strings.TrimSuffix(e.id, "Plan")]
 	return func(r *http.Request) {

@@ -99,8 +99,8 @@ func changesAccess(op fsm.Op) bool {
 	switch op := op.(type) {
 	case fsm.Batch:
 		return slices.ContainsFunc(op.Ops, changesAccess)
-	case fsm.SetToken, fsm.DropToken, fsm.SetGrant, fsm.DropGrant, fsm.ChangeAccess, fsm.SetAccessDefault,
-		fsm.RevokeCertificate, fsm.CommitRestore:
+	case fsm.SetToken, fsm.RenewToken, fsm.RetireSecrets, fsm.DropToken, fsm.SetGrant, fsm.DropGrant, fsm.ChangeAccess,
+		fsm.SetAccessDefault, fsm.RevokeCertificate, fsm.CommitRestore:
 		return true
 	}
 	return false

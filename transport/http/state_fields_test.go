@@ -84,6 +84,9 @@ var stateFields = map[string]string{
 	"SliceFile.Text":     "snapshot digest restore revert export",
 
 	// Access. A restore adds the backup's only on request. The visible view needs the grants for its checks.
+	"Secret.Ends":             "snapshot",
+	"Secret.Hash":             "snapshot",
+	"Secret.Made":             "snapshot",
 	"Token.Ends":              "snapshot",
 	"Token.Hash":              "snapshot",
 	"Token.Made":              "snapshot",
@@ -174,6 +177,7 @@ var stateFields = map[string]string{
 // reason. Any other such field must have the word export.
 var notConfiguration = map[string]string{
 	"Token":      "tokens are secrets",
+	"Secret":     "as Token",
 	"Revocation": "scripts cannot express revocations, and the export warns of them",
 
 	"Subscription.ByAdmin":   "subscriptions belong to their clients",
@@ -286,6 +290,8 @@ func stateCommands() []fsm.Op {
 		fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "c9", Instance: "East", Addresses: []string{"h:1"}, Gateways: []string{"h:2"}}},
 		fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root"), Made: 1}},
 		fsm.SetToken{Token: fsm.Token{Name: "ci", Role: fsm.RoleRead, Hash: fsm.HashToken("ci"), Ends: 1 << 62}},
+		fsm.RenewToken{Name: "ci", Secret: fsm.Secret{Hash: fsm.HashToken("second"), Made: 2, Ends: 1 << 62}},
+		fsm.RenewToken{Name: "ci", Secret: fsm.Secret{Hash: fsm.HashToken("third"), Made: 3, Ends: 1 << 62}},
 		fsm.SetGrant{Grant: access.Grant{Who: "cert:a", Publish: all, Subscribe: all, Manage: all}},
 		fsm.SetAccessDefault{Deny: true},
 		fsm.RevokeCertificate{Certificate: access.Revocation{ID: "c2", Who: "cert:b", Ends: 1 << 40}},
@@ -340,6 +346,7 @@ func laterCommands() []fsm.Op {
 		fsm.DropCluster{Name: "east"},
 		fsm.ChangeAccess{Default: "allow"},
 		fsm.DropGrant{Who: "cert:a"},
+		fsm.RetireSecrets{Name: "ci"},
 		fsm.DropToken{Name: "ci"},
 	}
 }

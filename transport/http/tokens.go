@@ -1,6 +1,7 @@
 package http
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -47,7 +48,7 @@ func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToke
 	t := op.Token
 	before := withoutToken(s.replica.View(), t.Name)
 	if _, err := s.replica.propose(ctx, r, op); err != nil {
-		return api.Token{}, explainRefusedToken(err)
+		return api.Token{}, explainRefusedToken("add", err)
 	}
 	value := tokenValue(t)
 	value.Secret = secret
@@ -79,7 +80,7 @@ func (s *tokenService) planAdd(ctx context.Context, r *http.Request, req api.New
 	}
 	after, _, err := v.Simulate(op)
 	if err != nil {
-		return api.Plan{}, explainRefusedToken(err)
+		return api.Plan{}, explainRefusedToken("add", err)
 	}
 	added := plan.Transition{Before: withoutToken(v, op.Token.Name), After: after, TLS: s.tls}
 	out := api.Plan{Changes: []api.Change{}, Gains: added.Gains()}
@@ -101,18 +102,18 @@ func (s *tokenService) addOp(r *http.Request, req api.NewToken, secret string) (
 	return op, err
 }
 
-func explainRefusedToken(err error) error {
+func explainRefusedToken(verb string, err error) error {
 	if refusal, ok := errors.AsType[*fsm.Refusal](err); ok && refusal.Kind == fsm.ErrToken {
-		return errorf(api.BadRequest, "cannot add the token %q: %s", refusal.Name, refusal.Detail)
+		return errorf(api.BadRequest, "cannot %s the token %q: %s", verb, refusal.Name, refusal.Detail)
 	}
 	return err
 }
 
 func (s *tokenService) newToken(req api.NewToken, now time.Time) (fsm.Token, error) {
 	t := fsm.Token{Name: req.Name, Made: now.UnixNano()}
-	ttl := time.Duration(req.TTLSeconds * float64(time.Second))
-	if req.TTLSeconds < 0 || req.TTLSeconds > 1e9 {
-		return t, errorf(api.BadRequest, "ttl_seconds must be between 0 and 30 years")
+	ttl, err := lifetime(req.TTLSeconds)
+	if err != nil {
+		return t, err
 	}
 	if req.Join {
 		if req.Role != "" || req.Grant != nil {
@@ -148,6 +149,77 @@ func (s *tokenService) newToken(req api.NewToken, now time.Time) (fsm.Token, err
 		t.Ends = now.Add(ttl).UnixNano()
 	}
 	return t, nil
+}
+
+func lifetime(ttlSeconds float64) (time.Duration, error) {
+	if ttlSeconds < 0 || ttlSeconds > 1e9 {
+		return 0, errorf(api.BadRequest, "ttl_seconds must be between 0 and 30 years")
+	}
+	return time.Duration(ttlSeconds * float64(time.Second)), nil
+}
+
+// renew gives a token a random secret, which appears only in this response.
+func (s *tokenService) renew(ctx context.Context, r *http.Request, req api.Renewal) (api.Token, error) {
+	ttl, err := lifetime(req.TTLSeconds)
+	if err != nil {
+		return api.Token{}, err
+	}
+	v, err := s.replica.Read(ctx)
+	if err != nil {
+		return api.Token{}, err
+	}
+	old, err := v.AccessToken(req.Name)
+	if err != nil {
+		return api.Token{}, err
+	}
+
+	secret := newSecret(false)
+	next := fsm.Secret{Hash: fsm.HashToken(secret), Made: time.Now().UnixNano()}
+	switch {
+	case ttl > 0:
+		next.Ends = next.Made + int64(ttl)
+	case old.Ends != 0:
+		next.Ends = next.Made + old.Ends - old.Made
+	}
+	if _, err := s.replica.propose(ctx, r, fsm.RenewToken{Name: req.Name, Secret: next, By: requester(r, s.tls)}); err != nil {
+		return api.Token{}, explainRefusedToken("renew", err)
+	}
+	value := tokenValue(fsm.Token{Name: old.Name, Role: old.Role, Made: next.Made, Ends: next.Ends, Former: append(slices.Clip(old.Former), old.Newest())})
+	value.Secret = secret
+	return value, nil
+}
+
+// retireOp refuses a request that rests on one of the secrets that it would end, because its caller may lack the new one.
+func (s *tokenService) retireOp(ctx context.Context, r *http.Request) (fsm.RetireSecrets, error) {
+	op := fsm.RetireSecrets{Name: queryOf(r).Get("name")}
+	v, err := s.replica.Read(ctx)
+	if err != nil {
+		return op, err
+	}
+	t, err := v.AccessToken(op.Name)
+	if err != nil {
+		return op, err
+	}
+
+	presented, _ := bearer(r)
+	if own, _ := v.Token(presented); own.Name == t.Name && !bytes.Equal(own.Hash, t.Hash) {
+		return op, errorf(api.InUse, "this request uses a former secret of %s; repeat it with the newest one, "+
+			"or with another that floe token renew %[1]s prints", t.Name)
+	}
+	if t.Newest().Ended(time.Now()) && !t.Ended(time.Now()) {
+		return op, errorf(api.InUse, "the newest secret of %s has expired, so none would be left; "+
+			"first run floe token renew %[1]s, or else floe token remove %[1]s", t.Name)
+	}
+	return op, nil
+}
+
+func (s *tokenService) retire(ctx context.Context, r *http.Request) (api.Removed, error) {
+	op, err := s.retireOp(ctx, r)
+	if err != nil {
+		return api.Removed{}, err
+	}
+	result, err := s.replica.propose(ctx, r, op)
+	return api.Removed{Removed: result.Count}, err
 }
 
 // checkLockout rejects a first access token unless it has the cluster role and never expires. Without TLS, any other
@@ -259,10 +331,21 @@ func newSecret(join bool) string {
 }
 
 func tokenValue(t fsm.Token) api.Token {
-	out := api.Token{Name: t.Name, Role: string(t.Role), Join: t.Joins(), Made: time.Unix(0, t.Made).UTC()}
-	if t.Ends != 0 {
-		ends := time.Unix(0, t.Ends).UTC()
-		out.Ends, out.Ended = &ends, t.Ended(time.Now())
+	now := time.Now()
+	out := api.Token{Name: t.Name, Role: string(t.Role), Join: t.Joins(), Ended: t.Newest().Ended(now)}
+	out.Made, out.Ends = timesOf(t.Newest())
+	for _, s := range t.Former {
+		if !s.Ended(now) {
+			made, ends := timesOf(s)
+			out.Former = append(out.Former, api.FormerSecret{Made: made, Ends: ends})
+		}
 	}
 	return out
+}
+
+func timesOf(s fsm.Secret) (made time.Time, ends *time.Time) {
+	if s.Ends != 0 {
+		ends = new(time.Unix(0, s.Ends).UTC())
+	}
+	return time.Unix(0, s.Made).UTC(), ends
 }

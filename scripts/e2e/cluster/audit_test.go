@@ -89,6 +89,8 @@ var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindDropGroup:       {`http.*: remove group billing from A$`},
 	fsm.KindSetSlice:        {`http.*: load Slice definitions: add A.ice$`},
 	fsm.KindDropSlice:       {`http.*: remove the Slice definitions: remove A.ice$`},
+	fsm.KindRenewToken:      {`http.*: renew token \\"root\\"$`},
+	fsm.KindRetireSecrets:   {`http.*: retire the former secrets of token \\"root\\"$`},
 	fsm.KindDropToken:       {`http.*: remove token \\".*\\"$`},
 
 	fsm.KindSetAccessDefault:  {`http.*: set the access default to allow$`},
@@ -199,6 +201,10 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].Must("group", "remove", "A", "billing")
 	c.Nodes[2].Must("unsubscribe", "A", "cat/nobody")
 	changeOverIce(t, c.Nodes[1])
+	root := file("root", c.Nodes[0].Must("token", "add", "root", "--role", "cluster"))
+	root = file("renewed", c.Nodes[0].Must("token", "renew", "root", "--token-file", root))
+	c.Nodes[0].Must("token", "retire", "root", "--token-file", root)
+	c.Nodes[0].Must("token", "remove", "root", "--allow-widening", "--token-file", root)
 	wantExit(t, c.Nodes[0].Floe("create", "A"), 1, "topic exists")
 	c.WaitSame()
 	// An audit line is written shortly after the response, so wait for each node's last one.
@@ -206,7 +212,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].WaitLog(`what="destroy I"`)
 	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
-	const changes = 47
+	const changes = 51
 	done := map[uint64]auditRecord{}
 	for i, n := range c.Nodes {
 		refused := 0

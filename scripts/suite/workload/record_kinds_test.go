@@ -19,6 +19,8 @@ func TestRecordKindsCoverEveryCommandOfUsers(t *testing.T) {
 		fsm.KindSetAccessDefault: "would lock out the run's Ice clients",
 		fsm.KindSetSlice:         "replaces one record of the whole cluster, and the workload needs many",
 		fsm.KindDropSlice:        "as KindSetSlice",
+		fsm.KindRenewToken:       "adds to a record, and the workload needs commands that set one whole",
+		fsm.KindRetireSecrets:    "as KindRenewToken",
 		fsm.KindChangeFacts:      "comes from the RIC's managers",
 	}
 	for _, k := range recordKinds {

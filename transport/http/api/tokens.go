@@ -18,16 +18,31 @@ type NewToken struct {
 	Grant *Permissions `json:"grant,omitempty"`
 }
 
-// Token describes an access token or a join token. Secret is set only in the response to [NewToken].
+// Renewal is a request to give an access token a new secret.
+type Renewal struct {
+	Name string `json:"name"`
+	// TTLSeconds is the lifetime of the new secret. If it is 0, that is the lifetime of the previous one.
+	TTLSeconds float64 `json:"ttl_seconds,omitempty"`
+}
+
+// FormerSecret describes a secret that a renewal has left valid. Ends is omitted if it never expires.
+type FormerSecret struct {
+	Made time.Time  `json:"made"`
+	Ends *time.Time `json:"ends,omitempty"`
+}
+
+// Token describes an access token or a join token. Secret is set only in the response to [NewToken] or [Renewal].
 type Token struct {
 	Name string `json:"name"`
 	Role string `json:"role,omitempty"`
 	Join bool   `json:"join,omitempty"`
-	// Made is the creation time. Ends is the expiry time, omitted if the token never expires.
+	// Made is the creation time of the newest secret. Ends is its expiry time, omitted if it never expires.
 	Made   time.Time  `json:"made"`
 	Ends   *time.Time `json:"ends,omitempty"`
 	Ended  bool       `json:"ended,omitempty"`
 	Secret string     `json:"secret,omitempty"`
+	// Former lists the earlier secrets that are still valid, oldest first.
+	Former []FormerSecret `json:"former,omitempty"`
 	// Widens describes the access of a token that has just been added.
 	Widens string `json:"widens,omitempty"`
 }

@@ -16,6 +16,19 @@ func (c *Client) AddToken(ctx context.Context, req api.NewToken) (api.Token, err
 	return change[api.Token](ctx, c, http.MethodPost, "/v1/tokens", nil, req)
 }
 
+// RenewToken gives a token a new secret, which is available only in this response. Its other secrets stay valid.
+func (c *Client) RenewToken(ctx context.Context, req api.Renewal) (api.Token, error) {
+	if err := checkText(req.Name); err != nil {
+		return api.Token{}, err
+	}
+	return change[api.Token](ctx, c, http.MethodPost, "/v1/tokens/secrets", nil, req)
+}
+
+// RetireSecrets ends all secrets of a token but the newest.
+func (c *Client) RetireSecrets(ctx context.Context, name string) (api.Removed, error) {
+	return change[api.Removed](ctx, c, http.MethodDelete, "/v1/tokens/secrets", url.Values{"name": {name}}, nil)
+}
+
 // Tokens lists the tokens, without their secrets.
 func (c *Client) Tokens(ctx context.Context) ([]api.Token, error) {
 	return get[[]api.Token](ctx, c, "/v1/tokens", nil)

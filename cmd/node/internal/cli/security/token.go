@@ -47,6 +47,21 @@ If no administrator's token is left, run this on a node's machine with --data an
 			Example: "floe token add root --role cluster --out root.token\n" +
 				"floe token add ci --role operate --ttl 24h --token-file root.token",
 			Run: runTokenAdd},
+		{Name: "renew", Parent: "token", Args: "NAME", Min: 1, Max: 1, HasJSON: true,
+			Short: "give a token a new secret and print it once",
+			Long: `Give a token a new secret and print it. The role and the grant remain. The former
+secret works until it expires or floe token retire ends it.`,
+			Flags: func(f *pflag.FlagSet) {
+				flagvalue.AddWithoutDefault(f, flagvalue.Duration(time.Hour), "ttl", "validity period; as long as before by default")
+				addTokenOutFlag(f)
+			},
+			Example: "floe token renew ci --out ci.new",
+			Run:     runTokenRenew},
+		{Name: "retire", Parent: "token", Args: "NAME", Min: 1, Max: 1, HasJSON: true,
+			Short:   "end the former secrets of a token, and disconnect their clients",
+			Flags:   command.AddPlanFlags,
+			Example: "floe token retire ci",
+			Run:     runTokenRetire},
 		{Name: "join", Parent: "token", HasJSON: true,
 			Short: "create a single-use token for joining a node",
 			Flags: func(f *pflag.FlagSet) {
@@ -149,9 +164,34 @@ func runTokenJoin(ctx context.Context, s *command.Session, c *command.Call) erro
 	return newToken(ctx, s, c, api.NewToken{Join: true, TTLSeconds: c.Duration("ttl").Seconds()})
 }
 
-// newToken creates a token, and prints it or writes it to the file of --out.
-func newToken(ctx context.Context, s *command.Session, c *command.Call, req api.NewToken) (err error) {
-	create := func() (t api.Token, err error) {
+func runTokenRenew(ctx context.Context, s *command.Session, c *command.Call) error {
+	req := api.Renewal{Name: c.Args[0]}
+	if c.Flags.Changed("ttl") {
+		req.TTLSeconds = c.Duration("ttl").Seconds()
+	}
+	return printSecret(s, c, func() (api.Token, error) {
+		t, err := s.Client.RenewToken(ctx, req)
+		if len(t.Former) > 0 && !s.JSON {
+			console.Fprintf(s.Err, "note: once all clients have the new secret, end the former one with floe token retire %s\n", t.Name)
+		}
+		return t, err
+	})
+}
+
+func runTokenRetire(ctx context.Context, s *command.Session, c *command.Call) error {
+	var retired api.Removed
+	retire := func(to *client.Client) (err error) {
+		retired, err = to.RetireSecrets(ctx, c.Args[0])
+		return err
+	}
+	if err := s.RunFlow(c, s.RequestFlow(c, retire, "- the former secrets of token "+c.Args[0])); err != nil || c.DryRun() {
+		return err
+	}
+	return s.Print(retired, func() { s.Linef("ended %s", api.Plural(retired.Removed, "former secret")) })
+}
+
+func newToken(ctx context.Context, s *command.Session, c *command.Call, req api.NewToken) error {
+	return printSecret(s, c, func() (t api.Token, err error) {
 		if command.UsesDataDir(c.Flags) {
 			t, err = requestAdministrator(ctx, s, c, req.Name)
 		} else {
@@ -161,7 +201,11 @@ func newToken(ctx context.Context, s *command.Session, c *command.Call, req api.
 			console.Fprintf(s.Err, "note: %s\n", t.Widens)
 		}
 		return t, err
-	}
+	})
+}
+
+// printSecret prints the secret that create returns, or writes it to the file of --out.
+func printSecret(s *command.Session, c *command.Call, create func() (api.Token, error)) (err error) {
 	var t api.Token
 	if out := c.Text("out"); out == "" || out == "-" {
 		t, err = create()
@@ -202,6 +246,10 @@ func runTokenList(ctx context.Context, s *command.Session, _ *command.Call) erro
 		w := s.Columns("NAME\tROLE\tMADE\tENDS")
 		for _, t := range all {
 			console.Fprintf(w, "%s\t%s\t%s\t%s\n", t.Name, tokenRole(t), t.Made.Format(time.RFC3339), tokenEnd(t))
+			for _, former := range t.Former {
+				end := tokenEnd(api.Token{Ends: former.Ends})
+				console.Fprintf(w, "%s\t(former)\t%s\t%s\n", t.Name, former.Made.Format(time.RFC3339), end)
+			}
 		}
 		_ = w.Flush()
 	})

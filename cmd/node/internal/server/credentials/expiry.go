@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"floe/fsm"
 	"floe/topics"
 	"floe/transport/certs"
 )
@@ -92,14 +93,24 @@ func (k *Keeper) subscriptionExpiries() (all expiries) {
 	return all
 }
 
-// tokenExpiries lists the access tokens that have yet to expire.
-func (k *Keeper) tokenExpiries() (all expiries) {
+// tokenExpiries lists the secrets of access tokens that have yet to expire. A former secret counts until it is retired,
+// because clients may still use it.
+func (k *Keeper) tokenExpiries() (newest, former expiries) {
+	add := func(all expiries, name string, s fsm.Secret) expiries {
+		if s.Ends == 0 || s.Ended(time.Now()) {
+			return all
+		}
+		return append(all, expiry{name, certs.Lifetime{Issued: time.Unix(0, s.Made), Ends: time.Unix(0, s.Ends)}})
+	}
 	for _, t := range k.Cluster.View().Tokens {
-		if t.Ends != 0 && !t.Joins() && !t.Ended(time.Now()) {
-			all = append(all, expiry{t.Name, certs.Lifetime{Issued: time.Unix(0, t.Made), Ends: time.Unix(0, t.Ends)}})
+		if !t.Joins() {
+			newest = add(newest, t.Name, t.Newest())
+		}
+		for _, s := range t.Former {
+			former = add(former, t.Name, s)
 		}
 	}
-	return all
+	return newest, former
 }
 
 // Ends returns when the first connection and the first subscription lose their certificates. A time is zero if there is none.
@@ -111,7 +122,7 @@ func (k *Keeper) Ends() (client, subscription time.Time) {
 // EndsIfDue is like Ends, but considers only the credentials that need a renewal.
 func (k *Keeper) EndsIfDue() (client, subscription, token time.Time) {
 	clients := append(k.clientExpiries(), k.intermediateExpiries()...)
-	return clients.due().first(), k.subscriptionExpiries().due().first(), k.tokenExpiries().due().first()
+	return clients.due().first(), k.subscriptionExpiries().due().first(), slices.Concat(k.tokenExpiries()).due().first()
 }
 
 // Warnings names the credentials that need a renewal.
@@ -119,11 +130,13 @@ func (k *Keeper) Warnings() []string {
 	const certificate, more = "the certificate of %s", "more certificates expire soon (%d); floe cert list shows them"
 	subscriptions := k.subscriptionExpiries().due()
 	clients := slices.DeleteFunc(k.clientExpiries().due(), func(e expiry) bool { return slices.Contains(subscriptions, e) })
+	const moreTokens = "more tokens expire soon (%d); floe token list shows them"
+	newest, former := k.tokenExpiries()
 	return slices.Concat(
 		subscriptions.warnings(certificate, "renew it, or its Ice subscriptions end and lose their ordinary backlogs", more),
 		clients.warnings(certificate, "its client must connect again with a renewed one", more),
 		k.intermediateExpiries().due().warnings("an intermediate CA of %s", "its client must connect again with a renewed chain",
 			"the intermediate CAs of more clients expire soon (%d)"),
-		k.tokenExpiries().due().warnings("the token %s", "give its clients another, and remove it",
-			"more tokens expire soon (%d); floe token list shows them"))
+		newest.due().warnings("the token %s", "run floe token renew, and give its clients the new secret", moreTokens),
+		former.due().warnings("a former secret of the token %s", "give its clients the newest, and run floe token retire", moreTokens))
 }

@@ -60,6 +60,30 @@ func TestCredentialsInUseGetAWarningInTheirLastQuarter(t *testing.T) {
 	})
 }
 
+func TestFormerSecretGetsAWarningUntilItIsRetired(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var k *Keeper
+		startSite(t, func(_ *node, keeper *Keeper) { k = keeper })
+		expect := func(op fsm.Op, after time.Duration, want ...string) {
+			t.Helper()
+			if _, err := k.propose(t.Context(), op); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(after)
+			got := slices.DeleteFunc(k.Warnings(), func(w string) bool { return !strings.Contains(w, "token") })
+			if _, _, due := k.EndsIfDue(); !slices.EqualFunc(got, want, strings.Contains) || due.IsZero() != (len(want) == 0) {
+				t.Errorf("after %T: due at %v, warnings = %q, want %q", op, due, got, want)
+			}
+		}
+		in := func(d time.Duration) int64 { return time.Now().Add(d).UnixNano() }
+		expect(fsm.SetToken{Token: fsm.Token{Name: "ci", Role: fsm.RoleRead, Hash: fsm.HashToken("old"), Made: in(0), Ends: in(time.Minute)}},
+			50*time.Second, "floe token renew")
+		expect(fsm.RenewToken{Name: "ci", Secret: fsm.Secret{Hash: fsm.HashToken("new"), Made: in(0), Ends: in(time.Minute)}},
+			time.Second, "a former secret of the token ci")
+		expect(fsm.RetireSecrets{Name: "ci"}, time.Second)
+	})
+}
+
 func TestListHasASubscriptionsCertificateWhileItsNodeIsDown(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		keepers := map[string]*Keeper{}
