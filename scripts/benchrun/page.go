@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -24,6 +25,9 @@ var standalone = []string{
 	orderedSuite, graphSuite, queuesSuite,
 	equalSuite, natsSuite, jsonSuite, interfacesSuite, rmrSuite, "scale", linksSuite, groupsSuite, "changes", "outage",
 }
+
+// variants matches the rows that repeat another with other sizes or counts. The page has one only if floe is behind in it.
+var variants = regexp.MustCompile(`\b16 B|4 publishers|same core|link within a server, (ordered|batch)|equal load.*4 KiB|subscribers?, TLS|nodes, TLS, 4|10,000 events/s`)
 
 // errIncomplete is returned if rows lack results. A page without them could hide where floe is behind.
 var errIncomplete = errors.New("nothing was written, because these rows have no result")
@@ -167,6 +171,9 @@ func (s section) tables() string {
 		}
 		done = append(done, t)
 		rows := slices.DeleteFunc(slices.Clone(s.rows), func(r result) bool { return r.table != t })
+		if len(rows) > 1 {
+			rows = slices.DeleteFunc(rows, func(r result) bool { return variants.MatchString(r.name) && !r.isBehind() })
+		}
 		fmt.Fprintf(&text, "### %s\n\n", t.title)
 		metrics := slices.DeleteFunc(t.published(), func(m metric) bool { return m.isLoss() && alwaysZero(rows, m) })
 		parts := (len(metrics) + maxColumns - 1) / maxColumns
@@ -175,6 +182,11 @@ func (s section) tables() string {
 		}
 	}
 	return text.String()
+}
+
+// isBehind reports whether floe had a lower rate, a higher latency or more CPU time than the peer in every round.
+func (r result) isBehind() bool {
+	return r.differs(delivered) < 0 || slices.ContainsFunc([]metric{p50, p99, cpuEvent}, func(m metric) bool { return r.differs(m) > 0 })
 }
 
 // alwaysZero reports whether neither side had another value than 0 in any round.

@@ -181,3 +181,27 @@ func TestTableHasALossColumnIfEitherSideLostInAnyRound(t *testing.T) {
 		}
 	}
 }
+
+func TestPageHasAVariantOnlyIfFloeIsBehindInIt(t *testing.T) {
+	for _, c := range []struct {
+		metric metric
+		floe   []float64
+		listed bool
+	}{
+		{delivered, []float64{8, 9}, true},
+		{delivered, []float64{9, 11}, false},
+		{delivered, []float64{11, 12}, false},
+		{p99, []float64{11, 12}, true},
+		{cpuEvent, []float64{8, 9}, false},
+	} {
+		main := rounds(c.metric, c.floe, []float64{10, 10})
+		main.table.metrics = []metric{c.metric}
+		variant := main
+		main.name = "oneway, 256 B"
+		variant.name = "oneway, 16 B"
+		text := section{results: &results{}, rows: []result{main, variant}}.tables()
+		if !strings.Contains(text, main.name) || strings.Contains(text, variant.name) != c.listed {
+			t.Errorf("%s of %v:\n%s", c.metric, c.floe, text)
+		}
+	}
+}
