@@ -35,20 +35,19 @@ func uniqueMatches(pattern, text string) []string {
 
 func TestHTTPErrorTableMatchesAPIErrorKinds(t *testing.T) {
 	page := readPage(t, "http.md")
-	got := uniqueMatches("(?m)^\\| `([a-z_]+)` \\| \\d{3} \\|", page)
+	var got []string
+	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z_`, ]+)` \\| (\\d{3}) \\|.*\\| (\\d) \\|$").FindAllStringSubmatch(page, -1) {
+		for name := range strings.SplitSeq(m[1], "`, `") {
+			got = append(got, name)
+			if kind := api.Kind(name); m[2] != strconv.Itoa(kind.Status()) || m[3] != strconv.Itoa(kind.Exit()) {
+				t.Errorf("%s: http.md has status %s and exit code %s, want %d and %d", kind, m[2], m[3], kind.Status(), kind.Exit())
+			}
+		}
+	}
+	slices.Sort(got)
 	want := uniqueMatches(`\bKind += "([a-z_]+)"`, read(t, root+"/transport/http/api/errors.go"))
 	if diff := cmp.Diff(got, want); diff != "" || len(want) == 0 {
 		t.Errorf("kinds in http.md (-) and in the API (+):\n%s", diff)
-	}
-	rows := regexp.MustCompile("(?m)^\\| `([a-z_]+)` \\| (\\d{3}) \\|.*\\| (\\d) \\|$").FindAllStringSubmatch(page, -1)
-	for _, m := range rows {
-		kind := api.Kind(m[1])
-		if m[2] != strconv.Itoa(kind.Status()) || m[3] != strconv.Itoa(kind.Exit()) {
-			t.Errorf("%s: http.md has status %s and exit code %s, want %d and %d", kind, m[2], m[3], kind.Status(), kind.Exit())
-		}
-	}
-	if len(rows) != len(want) {
-		t.Errorf("complete rows in http.md = %d, want %d", len(rows), len(want))
 	}
 }
 

@@ -102,7 +102,7 @@ const referenceHead = `# HTTP endpoint reference
 <!-- Generated from transport/http/endpoints.go: go test ./transport/http -run TestGeneratedFiles -update -->
 
 [The HTTP API](http.md) has conventions, examples and error kinds, and [openapi.json](../../transport/http/openapi.json)
-has the schema of every body and response. Required parameters and fields are **bold**. Every endpoint that changes
+describes every parameter, body and response. Required parameters and fields are **bold**. Every endpoint that changes
 nothing also accepts ` + "`stale=1`" + `. The role is the least one that may call the endpoint once authentication is on.
 
 If an endpoint has a plan, add ` + "`/plan`" + ` to its path to see the consequences of the same request and change nothing.
@@ -129,10 +129,7 @@ func referencePage() []byte {
 		}
 		var params, body []string
 		for _, p := range e.params {
-			if p.repeated {
-				p.about += " (repeatable)"
-			}
-			params = append(params, code(p.name, p.required)+": "+p.about)
+			params = append(params, code(p.name, p.required))
 		}
 		if e.body == nil {
 			body = []string{e.requestType}
@@ -144,7 +141,7 @@ func referencePage() []byte {
 				body = append(body, code(jsonName(f), slices.Contains(e.required, jsonName(f))))
 			}
 		}
-		page = fmt.Appendf(page, "| `%s` | %s | %s | %s | %s |\n", e.pattern, e.role, e.summary, strings.Join(params, "<br>"), strings.Join(body, ", "))
+		page = fmt.Appendf(page, "| `%s` | %s | %s | %s | %s |\n", e.pattern, e.role, e.summary, strings.Join(params, ", "), strings.Join(body, ", "))
 	}
 	return page
 }

@@ -22,8 +22,6 @@ type manual struct {
 	// These have the same meaning as in command.
 	short, long, example, runBy string
 	flags                       []manualFlag
-	// shell is true if floe admin also has the command.
-	shell bool
 }
 
 // manualFlag documents one flag of a command.
@@ -46,7 +44,7 @@ func manuals() []manual {
 		}
 		path := "floe " + c.Path()
 		all = append(all, manual{path: path, usage: strings.TrimSpace(path + " " + c.Args), short: c.Short, long: longHelp(c),
-			example: strings.TrimSpace(c.Example), runBy: c.RunBy, flags: manualFlags(c), shell: c.Shell})
+			example: strings.TrimSpace(c.Example), runBy: c.RunBy, flags: manualFlags(c)})
 	}
 	slices.SortFunc(all, func(a, b manual) int { return cmp.Compare(a.path, b.path) })
 	return all
@@ -109,7 +107,7 @@ const referenceHead = `# The command line
 
 Flags may appear anywhere. Put arguments that begin with a dash after ` + "`--`" + `; negative numbers need no separator.
 A flag that takes one value refuses a second, different one. Only for a node's flags, the connection flags and switches does the last one count.
-These commands also work in the shell of %s: %s.
+In the shell of %s, `+"`help`"+` lists the commands that work there.
 
 ## Shared flags
 
@@ -131,15 +129,9 @@ func writeReference(to io.Writer) error {
 			f.markdown(&common)
 		}
 	}
-	var inShell []string
-	for _, m := range manuals() {
-		if m.shell {
-			inShell = append(inShell, "`"+strings.TrimPrefix(m.path, "floe ")+"`")
-		}
-	}
 	var b strings.Builder
 	fmt.Fprintf(&b, referenceHead, prose(rootSummary+"\n\n"+rootHelp),
-		"[`floe admin`](#floe-admin)", strings.Join(inShell, ", "), shared.String(), common.String())
+		"[`floe admin`](#floe-admin)", shared.String(), common.String())
 	for _, m := range manuals() {
 		m.markdown(&b)
 	}
@@ -170,10 +162,7 @@ func writeReferenceOf(to io.Writer, words []string) error {
 
 // markdown writes the command's section of the reference.
 func (m *manual) markdown(b *strings.Builder) {
-	fmt.Fprintf(b, "## %s\n\n%s\n\n```text\n%s\n```\n\n", m.path, prose(m.long), m.usageWithSwitches())
-	if about := m.about(); about != "" {
-		fmt.Fprintf(b, "%s\n\n", about)
-	}
+	fmt.Fprintf(b, "## %s\n\n`%s`\n\n%s\n\n", m.path, m.usageWithSwitches(), strings.TrimSpace(prose(m.long)+" "+m.about()))
 	if m.runBy != "" {
 		fmt.Fprintf(b, "<!-- run by %s -->\n", m.runBy)
 	}

@@ -42,7 +42,7 @@ func TestReferenceExplainsSharedFlagsOnceAndGroupsStartFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"* `--json`: print JSON\n", "* `--stale`: read", "* `--token-file FILE`", "\nfloe status [--json] [--stale]\n",
+		"* `--json`: print JSON\n", "* `--stale`: read", "* `--token-file FILE`", "\n`floe status [--json] [--stale]`\n",
 		"* `--diff`: only print what would change\n",
 		"\n\n### Node\n\n* `--id ", "\n\n### NATS\n\n* `--nats ",
 	} {
