@@ -47,7 +47,7 @@ func drillProduction(d *drill) {
 	add := d.open("production.md#add-a-fourth-node")
 	for _, s := range []section{add, add.with("n4", "n5", "10.0.0.4", "10.0.0.5")} {
 		s.follow()
-		d.run(s.quote("floe cert revoke certs/n4.crt"))
+		d.run(s.quote("floe cert revoke cert:n4"))
 		d.open("production.md#back-up").follow()
 		d.run("floe backup inspect plant.backup")
 		d.check("add a node, let it leave, and back up", unnoticed)
