@@ -43,11 +43,13 @@ func orderedRows(seconds float64) []row {
 func orderedRow(s topology, transport string, size int, at placement, seconds float64) row {
 	r := throughputRow(s, "ordered", size, seconds)
 	l := r.runner.(load)
-	l.transport, l.placement = transport, at
+	l.transport = transport
+	l.placement = at
 	r.runner = l
 
 	if transport != "tcp" {
-		r.name, r.table = fmt.Sprintf("ordered over %s, %s", transport, sizeText(size)), transportTable
+		r.name = fmt.Sprintf("ordered over %s, %s", transport, sizeText(size))
+		r.table = transportTable
 	}
 	if at == together {
 		r.name += ", same core"

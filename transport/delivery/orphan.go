@@ -177,7 +177,8 @@ func (h *Hub) settleOrphans(ctx context.Context, allowed func() bool) {
 func (h *Hub) detach(o *orphan) *orphan {
 	owner := o.savedOwner
 	owner.Orphan = true
-	owner.Held, owner.Note = nil, nil
+	owner.Held = nil
+	owner.Note = nil
 	cursor := h.budget.store.NewSaved(owner.encode())
 	cursor.Adopt(o.cursor)
 

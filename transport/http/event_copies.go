@@ -51,14 +51,17 @@ func (m *copyMarker) mark(line api.Event, g *topics.Graph) {
 		clear(m.expected[:])
 	}
 	if ev == nil {
-		m.graph, m.topic = nil, nil
+		m.graph = nil
+		m.topic = nil
 		return
 	}
 	if m.age++; m.age > copyWindow {
 		m.expected[0], m.expected[1], m.age = nil, m.expected[0], 0
 	}
 	if g != m.graph || ev.Topic != m.name {
-		m.graph, m.name, m.topic = g, ev.Topic, g.Topic(ev.Topic)
+		m.graph = g
+		m.name = ev.Topic
+		m.topic = g.Topic(ev.Topic)
 	}
 	t := m.topic
 	if t == nil || len(t.Links)+len(m.expected[0])+len(m.expected[1]) == 0 {

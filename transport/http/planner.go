@@ -169,7 +169,8 @@ func PlanRestore(r Restore, after *fsm.View) api.Plan {
 		numbered.Graph = graph
 	}
 	out := plan.Transition{Before: r.Target, After: &numbered, TLS: r.TLS}.Plan(context.Background())
-	out.Access, out.Takeover = r.Access(after), r.Takeover(after)
+	out.Access = r.Access(after)
+	out.Takeover = r.Takeover(after)
 	return out
 }
 

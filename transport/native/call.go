@@ -32,9 +32,11 @@ func (m *Msg) Call() Call {
 	var sawOperation, sawEncapsulation bool
 	for line := range bytes.Lines(c.lines) {
 		if value, ok := valueOf(line, headerOperation); ok && !sawOperation {
-			c.Operation, sawOperation = value, true
+			c.Operation = value
+			sawOperation = true
 		} else if value, ok := valueOf(line, headerEncapsulation); ok && !sawEncapsulation {
-			c.encapsulated, sawEncapsulation = string(value) == "true", true
+			c.encapsulated = string(value) == "true"
+			sawEncapsulation = true
 		}
 	}
 	return c

@@ -150,7 +150,8 @@ func (f *Follower) decode(name []byte, m *Msg) {
 	if call := m.Call(); call.encapsulated && isEncapsulation(call.Payload) {
 		r.setData(call.Payload)
 	} else {
-		r.Data, r.Encapsulation = call.Payload, false
+		r.Data = call.Payload
+		r.Encapsulation = false
 	}
 }
 

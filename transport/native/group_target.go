@@ -61,7 +61,8 @@ func (o *obstacles) hasRoom(q *queue) bool {
 
 func (o *obstacles) reset() {
 	clear(o.queues)
-	o.queues, o.until = o.queues[:0], 0
+	o.queues = o.queues[:0]
+	o.until = 0
 }
 
 // findTarget returns the target of the next event, and begins a step there. If none has room, it arranges for the sender to be woken.

@@ -41,7 +41,8 @@ func (t *throttle) noteRefusal(number int64, left int32, now int64) {
 		t.backoff = newBackoff
 	}
 	t.limit.Store(limit)
-	t.answers, t.heardAt = 0, now
+	t.answers = 0
+	t.heardAt = now
 	if left <= 0 {
 		t.resumeAt = now + int64(t.backoff.Next())
 	}
@@ -72,7 +73,8 @@ func (t *throttle) lift(number int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.limit.Store(0)
-	t.resumeAt, t.outdated = 0, number
+	t.resumeAt = 0
+	t.outdated = number
 }
 
 func (t *throttle) isActive() bool { return t.limit.Load() > 0 }

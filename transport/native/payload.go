@@ -108,7 +108,9 @@ type decoder struct {
 // decode returns a result that points into ev, and is valid until the next call.
 func (d *decoder) decode(topic string, ev *delivery.Event) *Received {
 	parts, r := ev.Parts(), &d.last
-	r.Topic, r.Mode, r.Cost = topic, parts.Mode, ev.Cost
+	r.Topic = topic
+	r.Mode = parts.Mode
+	r.Cost = ev.Cost
 	if r.Operation != string(parts.Operation) {
 		r.Operation = string(parts.Operation)
 	}
@@ -125,11 +127,13 @@ func (r *Received) setData(encaps []byte) {
 	if !plain {
 		data = encaps
 	}
-	r.Data, r.Encapsulation = data, !plain
+	r.Data = data
+	r.Encapsulation = !plain
 }
 
 func (r *Received) setContext(encoded proto.Context) {
-	r.Context, r.RawContext = map[string]string{}, nil
+	r.Context = map[string]string{}
+	r.RawContext = nil
 	for k, v := range encoded.All() {
 		if _, twice := r.Context[string(k)]; !twice {
 			r.Context[string(k)] = string(v)

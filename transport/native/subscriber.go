@@ -118,7 +118,8 @@ func (s *Subscriber) Next(ctx context.Context) (Line, error) {
 		if err != nil {
 			return Line{}, err
 		}
-		s.taken, line = b.items, Line{Missed: b.missed, Gap: b.gap}
+		s.taken = b.items
+		line = Line{Missed: b.missed, Gap: b.gap}
 		s.native.counts.delivered.Add(uint64(len(b.items)))
 	}
 

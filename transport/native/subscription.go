@@ -96,7 +96,8 @@ func (c *Client) subscribe(as slot, subjects, group string) error {
 	}
 	c.Commit()
 	n, s := c.native, newSubscription(pattern{subjects, group})
-	s.id, s.client = as.id, c
+	s.id = as.id
+	s.client = c
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if g := c.guard.Load(); !g.maySubscribe(subjects) {

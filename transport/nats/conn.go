@@ -87,7 +87,8 @@ func newConn(s *Server, id uint64, tcp, nc net.Conn, name string) *conn {
 	if plain := socket.Wrap(nc); plain != nil {
 		c.in, c.out.uncopied = plain, uncopied
 	}
-	c.fromJSON, c.out.toJSON = s.config.Converter.Session(), s.config.Converter.Session()
+	c.fromJSON = s.config.Converter.Session()
+	c.out.toJSON = s.config.Converter.Session()
 	c.out.direct, _ = c.in.(pusher)
 	c.out.space.L = &c.out.mu
 	c.settled = c.out.releaseLine

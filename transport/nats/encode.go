@@ -68,7 +68,8 @@ func (e *encoder) rawMessages(d *native.Delivery, headers bool, uncopied int) {
 	header, size := -1, -1
 	for len(b) < writeBytes && d.Next(&m) {
 		if !headers {
-			m.Data, m.Header = m.Data[m.Header:], 0
+			m.Data = m.Data[m.Header:]
+			m.Header = 0
 		}
 		if len(m.Data) == size && m.Header == header && len(m.Reply) == 0 {
 			b = append(b, line...)
@@ -82,7 +83,8 @@ func (e *encoder) rawMessages(d *native.Delivery, headers bool, uncopied int) {
 		if len(m.Data) < uncopied {
 			b = append(b, m.Data...)
 		} else {
-			e.pieces, e.cut = append(e.pieces, b[e.cut:], m.Data), len(b)
+			e.pieces = append(e.pieces, b[e.cut:], m.Data)
+			e.cut = len(b)
 		}
 		b = append(b, "\r\n"...)
 	}

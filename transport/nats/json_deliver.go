@@ -65,6 +65,7 @@ func (e *encoder) jsonMessage(o *output, d *native.Delivery, m *native.Msg) {
 func (e *encoder) continueLarge() {
 	e.buf = e.large.AppendNext(e.buf)
 	if e.large.Len() == 0 {
-		e.buf, e.large = append(e.buf, "\r\n"...), nil
+		e.buf = append(e.buf, "\r\n"...)
+		e.large = nil
 	}
 }

@@ -45,15 +45,20 @@ type sharedObject struct {
 }
 
 func (g *graph) reset() {
-	g.shared, g.named = nil, nil
-	g.unresolved, g.secondPass = false, false
-	g.instances, g.slices, g.inSlice = 0, 0, false
+	g.shared = nil
+	g.named = nil
+	g.unresolved = false
+	g.secondPass = false
+	g.instances = 0
+	g.slices = 0
+	g.inSlice = false
 	g.entries.truncate(0)
 	clear(g.typeIDs)
 }
 
 func (g *graph) startSecondPass() {
-	g.secondPass, g.instances = true, 0
+	g.secondPass = true
+	g.instances = 0
 	clear(g.typeIDs)
 	for _, s := range g.shared {
 		s.marker = 0
@@ -82,7 +87,8 @@ func (e *encoder) tableIndex(o object) int {
 	e.entries.push(o)
 	index := e.entries.len - e.tableStart
 	if o.shared != nil {
-		o.shared.slice, o.shared.index = e.slices, int32(index)
+		o.shared.slice = e.slices
+		o.shared.index = int32(index)
 	}
 	return index
 }
@@ -264,7 +270,8 @@ func (e *encoder) instance(o object) {
 		given = e.slice(o.at, class, first, given)
 		first += len(class.members.all)
 	}
-	e.given, e.depth = e.given[:outer], depth
+	e.given = e.given[:outer]
+	e.depth = depth
 
 	e.checkSize(o.at)
 }
@@ -307,7 +314,8 @@ func (e *encoder) slice(object ref, class *definition, first int, given []field)
 
 	tableStart := e.entries.len
 	e.slices++
-	e.inSlice, e.tableStart = true, tableStart
+	e.inSlice = true
+	e.tableStart = tableStart
 	rest, wroteOptional := e.members(object, &class.members, first, given)
 	e.inSlice = false
 	if wroteOptional {

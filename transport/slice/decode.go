@@ -52,14 +52,18 @@ func (d *decoder) checkEvent(op *operation, encaps []byte) (err error) {
 
 // reset prepares the decoder for another event, and keeps its memory.
 func (d *decoder) reset() {
-	d.encaps, d.in = nil, proto.Decoder{}
+	d.encaps = nil
+	d.in = proto.Decoder{}
 	d.path = d.path[:0]
-	d.checked, d.values = false, 0
+	d.checked = false
+	d.values = 0
 	d.keys.reset()
 	d.instances.truncate(0)
 	d.typeIDs.truncate(0)
 	d.tables.truncate(0)
-	d.table, d.early, d.wrong = table{}, nil, reference{}
+	d.table = table{}
+	d.early = nil
+	d.wrong = reference{}
 }
 
 func (d *decoder) check() {

@@ -48,8 +48,11 @@ func (s *Definitions) encode(dst []byte, op *operation, args []byte, dialect dia
 	}
 
 	e := encoders.Get().(*encoder)
-	e.classes, e.dialect = s.classes, dialect
-	e.out, e.start, e.limit = dst, len(dst), min(limit, math.MaxInt32)
+	e.classes = s.classes
+	e.dialect = dialect
+	e.out = dst
+	e.start = len(dst)
+	e.limit = min(limit, math.MaxInt32)
 
 	err := e.event(op, args)
 	if err == nil {
@@ -67,8 +70,10 @@ var emptyObject = []byte("{}")
 
 // reset prepares the encoder for another event, and keeps its memory.
 func (e *encoder) reset() {
-	e.doc.text, e.out = nil, nil
-	e.depth, e.given = 0, e.given[:0]
+	e.doc.text = nil
+	e.out = nil
+	e.depth = 0
+	e.given = e.given[:0]
 	e.keys.reset()
 	e.graph.reset()
 }

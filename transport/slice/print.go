@@ -42,8 +42,11 @@ var printers = sync.Pool{New: func() any { return new(printer) }}
 // print appends an event to dst. After an error, it returns dst.
 func (s *Definitions) print(dst []byte, op *operation, encaps []byte, options printOptions) ([]byte, error) {
 	p := printers.Get().(*printer)
-	p.d.classes, p.d.dialect = s.classes, options.dialect
-	p.printOptions, p.out, p.start = options, dst, len(dst)
+	p.d.classes = s.classes
+	p.d.dialect = options.dialect
+	p.printOptions = options
+	p.out = dst
+	p.start = len(dst)
 
 	err := p.event(op, encaps)
 	if err == nil {
@@ -60,8 +63,13 @@ func (s *Definitions) print(dst []byte, op *operation, encaps []byte, options pr
 // reset prepares the printer for another event, and keeps its memory.
 func (p *printer) reset() {
 	p.d.reset()
-	p.out, p.places, p.slices = nil, p.places[:0], p.slices[:0]
-	p.parameter, p.depth, p.printed, p.ids = "", 0, 0, 0
+	p.out = nil
+	p.places = p.places[:0]
+	p.slices = p.slices[:0]
+	p.parameter = ""
+	p.depth = 0
+	p.printed = 0
+	p.ids = 0
 }
 
 func (p *printer) event(op *operation, encaps []byte) error {

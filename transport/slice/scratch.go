@@ -69,7 +69,8 @@ func (k *keyStack) close(opened int) (index int, repeated bool) {
 	if len(keys) == 0 {
 		return 0, false
 	}
-	k.keys, k.data = k.keys[:opened], k.data[:keys[0].start]
+	k.keys = k.keys[:opened]
+	k.data = k.data[:keys[0].start]
 
 	compare := func(a, b span) int { return bytes.Compare(data[a.start:a.end], data[b.start:b.end]) }
 	slices.SortFunc(keys, func(a, b span) int { return cmp.Or(compare(a, b), cmp.Compare(a.start, b.start)) })

@@ -56,7 +56,8 @@ func (f *failures) add(name []byte, cause error, now time.Time) (isNew bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if known := f.bySubject[string(name)]; known != nil && now.Sub(known.at) < reportFor {
-		known.cause, known.at = cause, now
+		known.cause = cause
+		known.at = now
 		return false
 	}
 

@@ -178,5 +178,7 @@ func (c *largeCache) returnBuffer(buf []byte) {
 func (c *largeCache) empty() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.results, c.bytes, c.spare = nil, 0, nil
+	c.results = nil
+	c.bytes = 0
+	c.spare = nil
 }

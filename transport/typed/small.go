@@ -81,7 +81,8 @@ func (c *smallCache) store(slot uint64, ev *event, json []byte) {
 	}
 	defer c.mu.Unlock()
 	if c.ring == nil {
-		c.ring, c.slots = make([]byte, ringBytes), make([]ringEntry, ringSlots)
+		c.ring = make([]byte, ringBytes)
+		c.slots = make([]ringEntry, ringSlots)
 	}
 
 	size := uint64(len(ev.operation) + len(ev.encaps) + len(json))
@@ -101,5 +102,6 @@ func (c *smallCache) store(slot uint64, ev *event, json []byte) {
 func (c *smallCache) empty() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ring, c.slots = nil, nil
+	c.ring = nil
+	c.slots = nil
 }

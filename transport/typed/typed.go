@@ -120,7 +120,8 @@ func (s *Session) choose(subject []byte) error {
 		return l.err
 	}
 
-	s.loaded, s.subject = l, append(s.subject[:0], subject...)
+	s.loaded = l
+	s.subject = append(s.subject[:0], subject...)
 	if l.err != nil {
 		return l.err
 	}

@@ -67,7 +67,8 @@ func (e *Encoder) setTime(t time.Time) error {
 		e.time = time.Time{}
 		return err
 	}
-	e.time, e.timeText = t, append(text, '"')
+	e.time = t
+	e.timeText = append(text, '"')
 	return nil
 }
 

@@ -211,7 +211,9 @@ func ShapeOf(text []byte) (s Shape) {
 		case c == ',' && len(open) > 0:
 			open[len(open)-1]++
 			items := open[len(open)-1]
-			s.Items, s.Fields, s.Depth = max(s.Items, items), max(s.Fields, open[0]), max(s.Depth, len(open))
+			s.Items = max(s.Items, items)
+			s.Fields = max(s.Fields, open[0])
+			s.Depth = max(s.Depth, len(open))
 			if len(open) <= 2 {
 				s.OuterItems = max(s.OuterItems, items)
 			}

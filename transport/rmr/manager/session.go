@@ -196,7 +196,10 @@ func (s *session) takeOver(in *inputs) {
 	s.release()
 	s.releaseStrangers()
 	a := in.app
-	s.serial, s.control, s.listenOnly, s.lastSeen = a.Serial, a.Addresses(), a.Dialed, in.now
+	s.serial = a.Serial
+	s.control = a.Addresses()
+	s.listenOnly = a.Dialed
+	s.lastSeen = in.now
 	s.pushedWithoutLease, s.pushedOnDialedConn = false, false
 	s.progress = progress{partialTablePossible: s.cfg.Chunk > 0, lateTablePossible: a.Before != "" || wasServed(a)}
 	s.retry = retryState{}
@@ -229,7 +232,8 @@ func (s *session) onRequest(in *inputs, r *tableRequest) {
 	s.emit(attachConn{conn: r.conn})
 	s.serial, s.control, s.listenOnly = 0, r.control, false
 	s.pushedOnDialedConn = false
-	s.dialer.vacated, s.dialer.closedByApp = nil, false
+	s.dialer.vacated = nil
+	s.dialer.closedByApp = false
 	s.progress, s.retry = progress{}, retryState{}
 	s.status = status{address: first(r.control), connected: true, promptAcks: s.status.promptAcks}
 	s.switched = in.view.Distribution.Switched

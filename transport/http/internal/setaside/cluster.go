@@ -75,7 +75,8 @@ func (c *Cluster) serve(ctx context.Context, method string, r request) (out repl
 	case readMethod:
 		var part api.FailedData
 		part, err = c.Local.read(ctx, r.Selection)
-		out.Data, out.Last = part.Data, part.Last
+		out.Data = part.Data
+		out.Last = part.Last
 	case replayMethod:
 		out.Removed, err = c.Local.replay(ctx, r.Selection, step)
 	case discardMethod:

@@ -80,7 +80,8 @@ func setNodeArgs(p *api.Publish, args []byte) error {
 	if err := json.Unmarshal(args, new(json.RawMessage)); err != nil {
 		return fmt.Errorf("cannot encode %s: the arguments are not JSON: %w", p.Operation, err)
 	}
-	p.Data, p.Args = nil, args
+	p.Data = nil
+	p.Args = args
 	return nil
 }
 

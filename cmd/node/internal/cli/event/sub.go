@@ -44,7 +44,8 @@ func runSub(ctx context.Context, s *command.Session, c *command.Call) error {
 	}
 	to := client.Subscription{Topics: c.Args, Name: c.Text("name")}
 	if c.Bool("args") {
-		to.Args, to.Values = s.JSON, !s.JSON
+		to.Args = s.JSON
+		to.Values = !s.JSON
 	}
 	if c.Bool("match") {
 		to.Topics, to.Patterns = nil, c.Args
@@ -150,7 +151,8 @@ func (p *eventPrinter) event(from api.Event) (err error) {
 
 // record writes a line of a recording, with the losses since the last. ev may be nil.
 func (p *eventPrinter) record(ev *api.Received, more recordedFields) (err error) {
-	more.losses, p.unwritten = p.unwritten, losses{}
+	more.losses = p.unwritten
+	p.unwritten = losses{}
 	b, rest := p.line[:0], []byte("}")
 	if more.Args != nil || more.Undecoded != "" || more.losses != (losses{}) {
 		if rest, err = json.Marshal(more); err != nil {
