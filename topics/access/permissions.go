@@ -24,9 +24,14 @@ func compile(g Grant) (*Permissions, error) {
 	if err := g.Check(); err != nil {
 		return nil, err
 	}
+	return g.Permissions(), nil
+}
+
+// Permissions compiles a grant without checking it. It is for one that comes from [Permissions.Grant].
+func (g Grant) Permissions() *Permissions {
 	p := &Permissions{grant: g.clone()}
 	p.within, _ = netip.ParsePrefix(g.Who) // fails for the other kinds of principal
-	return p.withPrefixes(), nil
+	return p.withPrefixes()
 }
 
 // Grant returns the grant. p must not be nil, and the caller must not modify the patterns.

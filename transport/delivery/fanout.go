@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"floe/fsm"
 	"floe/topics"
@@ -36,7 +35,7 @@ type hop struct {
 	receivers []*Receiver
 	target    topics.ID // 0 if the target is outside the cluster
 	groups    []string  // names the durable queue groups among receivers
-	passed    *atomic.Uint64
+	passed    *meter
 	logs      durableLogs
 }
 
@@ -114,12 +113,12 @@ func (t *Topic) hopsOf(v *fsm.View, plan *topics.Plan) []hop {
 	return hops
 }
 
-func (t *Topic) passedCounter(serial uint64) *atomic.Uint64 {
+func (t *Topic) passedCounter(serial uint64) *meter {
 	if t.passed == nil {
-		t.passed = make(map[uint64]*atomic.Uint64)
+		t.passed = make(map[uint64]*meter)
 	}
 	if t.passed[serial] == nil {
-		t.passed[serial] = new(atomic.Uint64)
+		t.passed[serial] = new(meter)
 		t.hub.removals.track(t)
 	}
 	return t.passed[serial]

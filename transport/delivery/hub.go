@@ -117,6 +117,7 @@ type Hub struct {
 	config   Config
 	log      hclog.Logger
 	cluster  Cluster
+	period   atomic.Uint32 // see countPeriods; each event reads it, so its neighbours must not change
 	budget   *Budget
 	reaper   *reaper
 	discards discardQueue
@@ -167,6 +168,7 @@ func New(config Config) *Hub {
 		orphanWork: wake.NewSignal(), removals: newRemovals(), discards: discardQueue{added: wake.NewSignal()},
 	}
 	h.adopted.L = &h.mu
+	h.period.Store(1)
 	h.limits.Store(&config.Queue)
 	h.reaper = newReaper(h)
 	return h
@@ -235,6 +237,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	wg.Go(func() { h.watchOrphans(ctx) })
 	wg.Go(func() { h.checkPolicies(ctx) })
 	wg.Go(func() { h.pruneAfterChanges(ctx) })
+	wg.Go(func() { h.countPeriods(ctx) })
 	for ctx.Err() == nil {
 		changed := h.cluster.Changed()
 		h.sweep()
@@ -300,7 +303,7 @@ func (h *Hub) pruneTopics(v *fsm.View) {
 
 		if _, open := h.open[t]; !open && v.Graph.ByID(id.(topics.ID)) == nil {
 			h.topics.CompareAndDelete(id, t)
-			h.goneIncoming += t.published.Load() + t.arrived.Load()
+			h.goneIncoming += t.published.total.Load() + t.arrived.total.Load()
 		}
 		return true
 	})

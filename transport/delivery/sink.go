@@ -58,7 +58,7 @@ func (t *Topic) DeliverToSink(events []proto.Event, b *Burst) bool {
 	if f.durable || len(f.own) > 0 || t.isObserved() {
 		return false
 	}
-	t.arrived.Add(uint64(len(events)))
+	t.arrived.add(uint64(len(events)), t.hub.period.Load())
 	t.hub.sink.PutAll(t.id, t.name, events, b)
 	return true
 }
@@ -100,4 +100,4 @@ func (h *Hub) lookUp(name string) namedTopic {
 }
 
 // CountPublished counts n events as published on the topic.
-func (t *Topic) CountPublished(n int) { t.published.Add(uint64(n)) }
+func (t *Topic) CountPublished(n int) { t.published.add(uint64(n), t.hub.period.Load()) }

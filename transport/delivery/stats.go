@@ -87,7 +87,7 @@ func (s *Stats) add(t TopicStats) {
 }
 
 func (t *Topic) stats(now int64) TopicStats {
-	s := TopicStats{ID: t.id, Name: t.name, Published: t.published.Load(), Arrived: t.arrived.Load()}
+	s := TopicStats{ID: t.id, Name: t.name, Published: t.published.total.Load(), Arrived: t.arrived.total.Load()}
 	if t.gone != nil {
 		s.Closed = *t.gone
 	}
@@ -101,7 +101,7 @@ func (t *Topic) stats(now int64) TopicStats {
 		s.Passed = make(map[uint64]uint64, len(t.passed))
 	}
 	for serial, n := range t.passed {
-		s.Passed[serial] = n.Load()
+		s.Passed[serial] = n.total.Load()
 	}
 	return s
 }

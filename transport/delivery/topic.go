@@ -18,14 +18,14 @@ type Topic struct {
 	name   string
 	fanout atomic.Pointer[fanout]
 
-	published atomic.Uint64
-	arrived   atomic.Uint64
+	published meter
+	arrived   meter
 	watches   trace.Watches[struct{}, *Traced]
 
 	// Guarded by hub.mu.
 	events    *backlog.Log         // for the subscribers; nil until there is one
 	receivers map[uint64]*Receiver // subscribers and external links, by serial
-	passed    map[uint64]*atomic.Uint64
+	passed    map[uint64]*meter
 	gone      *Counts // total counts of closed receivers; nil until there is one
 
 	wasDurable bool // the last fan-out was durable; guarded by hub.mu
@@ -82,7 +82,7 @@ func (t *Topic) publish(f *fanout, ev *Event, b *Burst, sink Sink) {
 		}
 	}
 	now := t.hub.budget.Now()
-	t.published.Add(1)
+	t.published.add(1, t.hub.period.Load())
 	record := t.beginRecord(f, ev, Published)
 	t.deliver(f, ev, now, b, record)
 	sink.Put(f.groups, t.id, t.name, ev, b, true)
@@ -145,7 +145,7 @@ func (t *Topic) arrive(ev *Event, b *Burst, came Came) *Event {
 			return ev
 		}
 	}
-	t.arrived.Add(1)
+	t.arrived.add(1, t.hub.period.Load())
 	record := t.beginRecord(f, ev, came)
 	t.deliver(f, ev, t.hub.budget.Now(), b, record)
 	t.hub.sink.Put(f.groups, t.id, t.name, ev, b, came != AsMessage)
@@ -184,7 +184,7 @@ func (t *Topic) deliver(f *fanout, ev *Event, now int64, b *Burst, record *Trace
 
 // pass forwards an event over one link.
 func (t *Topic) pass(hop *hop, ev *Event, now int64, b *Burst, record *Traced) {
-	hop.passed.Add(1)
+	hop.passed.add(1, t.hub.period.Load())
 	offerToAll(hop.receivers, ev, now, b, record)
 	if hop.target != 0 {
 		t.hub.tap(hop.target, ev)

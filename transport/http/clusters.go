@@ -44,7 +44,16 @@ func (s *clusterService) add(ctx context.Context, r *http.Request, req api.Clust
 	if _, err := s.replica.propose(ctx, r, op); err != nil {
 		return api.Cluster{}, err
 	}
-	return clusterValue(peer), nil
+
+	added := clusterValue(peer)
+	for _, other := range s.replica.View().Clusters {
+		if other.ID == peer.ID && other.Name != peer.Name {
+			added.Warning = fmt.Sprintf("%q is the same cluster as %q, so events for either name go to the same topics; "+
+				"if it was started from a copy of the other's disks, remove this name and restore the site into a new cluster",
+				peer.Name, other.Name)
+		}
+	}
+	return added, nil
 }
 
 // addOp returns the op that registers a cluster, or with replace the successor of one.

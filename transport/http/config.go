@@ -17,6 +17,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/federation"
 	"floe/transport/http/api"
+	"floe/transport/http/top"
 	"floe/transport/ice/proto"
 	"floe/transport/internal/failed"
 	"floe/transport/standing"
@@ -197,7 +198,7 @@ type Config struct {
 	// Peers extends traces and the requests for failed events to the other nodes.
 	Peers Peers
 	// Traffic collects the traffic counters of all nodes.
-	Traffic Traffic
+	Traffic top.Nodes
 	// Collectors provide the node's metrics for /metrics, in addition to the Go runtime and process metrics.
 	Collectors []prometheus.Collector
 	// RefuseReserved rejects routes for the message types that RMR reserves for itself.

@@ -3,6 +3,7 @@ package http
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -65,7 +66,27 @@ func (s *failedService) list(ctx context.Context, _ *fsm.View, q query) (api.Fai
 		otherReceiver := q.Has("receiver") && f.Receiver != q.Get("receiver")
 		return otherTopic || otherReceiver || checkFailed(ctx, f.Topic, access.Manage) != nil
 	})
+	for i, f := range list.Files {
+		list.Files[i].ReplayWarning = replayWarning(s.replica.View(), f)
+	}
 	return list, nil
+}
+
+// replayWarning returns the value of api.FailedFile.ReplayWarning.
+func replayWarning(v *fsm.View, f api.FailedFile) string {
+	if f.Topic == nil {
+		return ""
+	}
+	maxAge := v.PolicyOf(*f.Topic).MaxAge
+	if maxAge == 0 {
+		return ""
+	}
+
+	text := fmt.Sprintf("topic %q has --max-age, so a replayed event that waits for %gs is dropped", *f.Topic, maxAge.Seconds())
+	if f.Cause == api.CauseRemoved {
+		text += "; for a removed receiver's backlog, that time counts from the publishing"
+	}
+	return text
 }
 
 // selection returns the events that a request names, if its caller may perform an action on them.

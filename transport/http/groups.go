@@ -146,7 +146,8 @@ func (s *groupService) remove(ctx context.Context, r *http.Request) (api.Removed
 	if err != nil {
 		return api.Removed{}, err
 	}
-	discarded := s.planner.discarded(ctx, op)
+	removed := s.planner.removed(ctx, op)
 	result, err := s.replica.propose(ctx, r, op)
-	return api.Removed{Removed: result.Count, Discarded: discarded}, err
+	removed.Removed = result.Count
+	return removed, err
 }

@@ -2,8 +2,10 @@ package http
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"slices"
+	"strconv"
 	"time"
 
 	"floe/fsm"
@@ -31,14 +33,20 @@ func (s *historyService) list(v *fsm.View, q query) (api.History, error) {
 	limit := q.count("limit", defaultHistoryLimit)
 	all := q.flag("all")
 	topic, named := q.Get("topic"), q.Has("topic")
+	before := uint64(math.MaxUint64)
+	if q.Has("before") {
+		before, _ = strconv.ParseUint(q.Get("before"), 10, 64) // checkQuery has validated it
+	}
+
 	out := api.History{Index: v.Index, Floor: v.History.Floor(), Changes: []api.Record{}}
 	changes, _ := v.History.After(0)
 	owners := newPastOwners(v)
 	for _, c := range slices.Backward(changes) {
-		if len(out.Changes) == limit {
-			break
+		if c.Index >= before || c.ByNode && !all && !named || named && !mayTouch(c, topic) {
+			continue
 		}
-		if c.ByNode && !all && !named || named && !mayTouch(c, topic) {
+		if len(out.Changes) == limit {
+			out.Older++
 			continue
 		}
 		out.Changes = append(out.Changes, toRecord(v, owners, c))
@@ -166,7 +174,7 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Re
 	}
 	out := describeRevert(v, batch)
 	out.To, out.Seen, out.Index, out.Applied = req.To, seen, v.Index, !req.Check
-	out.Warnings = plan.NotReverted(v, req.To, batch)
+	out.Warnings = plan.NotReverted(all, permissionsIn(ctx), req.To, batch)
 	if len(batch.Ops) == 0 {
 		return out, nil
 	}

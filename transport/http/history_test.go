@@ -23,6 +23,7 @@ import (
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
+	"floe/transport/http/top"
 )
 
 func loadRoutes(t *testing.T, w *fixture, text string) {
@@ -450,18 +451,22 @@ func TestTraceTopicExplainsLinksAndReceivers(t *testing.T) {
 	}
 }
 
-type trafficOf map[string]floehttp.NodeTraffic
+// trafficOf has the reports of nodes of v0.14.0. n3 does not respond.
+type trafficOf map[string]top.Report
 
-func (t trafficOf) Traffic(context.Context) (map[string]floehttp.NodeTraffic, []string) {
-	return t, []string{"n3"}
-}
+func (trafficOf) IDs() []string { return []string{"n3", "n2", "n1"} }
+
+func (t trafficOf) Reports(context.Context, map[string]top.Query) map[string]top.Report { return t }
 
 func TestTopSumsCountersOfAllNodes(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) {
 		c.Traffic = trafficOf{
-			"n1": {Events: api.Counts{Offered: 2}, Topics: []api.TopicTraffic{{Name: "A", Published: 2, Links: []api.LinkTraffic{{To: "B", Forwarded: 1}}}},
+			"n1": {Events: api.Counts{Offered: 2}, Published: 2,
+				Topics:    []top.Topic{{TopicTraffic: api.TopicTraffic{Name: "A", Published: 2, Links: []api.LinkTraffic{{To: "B", Forwarded: 1}}}}},
 				Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: api.Counts{Delivered: 4}}}, Routes: []api.RouteTraffic{{MType: 7, SubID: -1, Messages: 3}}},
-			"n2": {Events: api.Counts{Offered: 3, Dropped: 1}, Topics: []api.TopicTraffic{{Name: "A", Published: 5, Links: []api.LinkTraffic{{To: "B", Forwarded: 2}, {To: "C", Forwarded: 9}}}, {Name: "0"}},
+			"n2": {Events: api.Counts{Offered: 3, Dropped: 1}, Published: 5, Topics: []top.Topic{
+				{TopicTraffic: api.TopicTraffic{Name: "A", Published: 5, Links: []api.LinkTraffic{{To: "B", Forwarded: 2}, {To: "C", Forwarded: 9}}}},
+				{TopicTraffic: api.TopicTraffic{Name: "0"}}},
 				Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: api.Counts{Delivered: 1}, Dead: true}},
 				Routes:    []api.RouteTraffic{{MType: 7, SubID: 2, Messages: 1}, {MType: 7, SubID: -1, Messages: 4}, {MType: 6, SubID: 5, Messages: 9}}},
 		}
@@ -482,6 +487,31 @@ func TestTraceTopicFollowsTheStrictCostRule(t *testing.T) {
 	for text, want := range map[string]int32{"7": 7, "%207": 7, "7x": 0, "4294967301": 0} {
 		if got := apitest.MustCall[api.TopicTrace](t, w.Client, "GET", "/v1/trace/topic?topic=A&context=cost="+text, nil); got.Cost != want {
 			t.Errorf("%s costs %d, want %d", text, got.Cost, want)
+		}
+	}
+}
+
+func TestHistoryPagesBackAndCountsTheOlderChanges(t *testing.T) {
+	w := newFixture(t)
+	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.DestroyTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "C"})
+	last := w.group.View().Index
+	for _, row := range []struct {
+		query string
+		texts []string
+		older int
+	}{
+		{query: "limit=2", texts: []string{"create B", "create C"}, older: 2},
+		{query: fmt.Sprint("limit=2&before=", last-1), texts: []string{"create A", "destroy A"}},
+		{query: "limit=1&topic=A", texts: []string{"destroy A"}, older: 1},
+		{query: "before=0"},
+	} {
+		got := apitest.MustCall[api.History](t, w.Client, "GET", "/v1/history?"+row.query, nil)
+		var texts []string
+		for _, c := range got.Changes {
+			texts = append(texts, c.Text)
+		}
+		if diff := cmp.Diff(row.texts, texts); diff != "" || got.Older != row.older {
+			t.Errorf("%s: %d older: %s", row.query, got.Older, diff)
 		}
 	}
 }

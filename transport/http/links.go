@@ -83,13 +83,19 @@ func (s *linkService) link(ctx context.Context, r *http.Request, body linkBody) 
 	if body.Cost != nil {
 		req.Cost = *body.Cost
 	}
+	link, err := s.setLink(ctx, r, req, body.Cost != nil)
+	link.Warnings = link.WarningsFor(req)
+	return link, err
+}
+
+func (s *linkService) setLink(ctx context.Context, r *http.Request, req api.NewLink, hasCost bool) (api.Link, error) {
 	op, err := s.linkOp(ctx, req)
 	if err != nil {
 		return api.Link{}, err
 	}
 
 	graph := s.replica.View().Graph
-	if movable := op.Remote != nil && op.Remote.Messages == nil; movable && body.Cost == nil {
+	if movable := op.Remote != nil && op.Remote.Messages == nil; movable && !hasCost {
 		if old := graph.FindLink(op.From, op.Remote.Identity); old != nil {
 			op.Cost = old.Cost
 		}
@@ -244,7 +250,7 @@ func (s *linkService) unlink(ctx context.Context, r *http.Request) (api.Removed,
 		return api.Removed{}, err
 	}
 	link := s.replica.View().Graph.FindLink(op.From, op.Target)
-	removed := api.Removed{Removed: 1, Discarded: s.planner.discarded(ctx, op)}
+	removed := s.planner.removed(ctx, op)
 	if _, err := s.replica.propose(ctx, r, op); err != nil {
 		return api.Removed{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"floe/fsm"
@@ -56,7 +57,8 @@ func (s *incomingService) list(ctx context.Context, r *http.Request) ([]api.Inco
 // links returns the links that lead to a topic, or to any if to is nil: first those of this cluster, then those of
 // others. v is the state that the caller may see.
 func (s *incomingService) links(ctx context.Context, v *fsm.View, to *topics.Topic) []api.IncomingLink {
-	return append(localIncoming(v.Graph, to), s.remoteLinks(ctx, v, to)...)
+	hidden := func(l api.IncomingLink) bool { return !permissionsIn(ctx).AllowsRemote(access.See, l.From) }
+	return append(localIncoming(v.Graph, to), slices.DeleteFunc(s.remoteLinks(ctx, v, to), hidden)...)
 }
 
 // destroyWarning names the links from other clusters to the destroyed topics of v, or returns "".
@@ -66,20 +68,31 @@ func (s *incomingService) destroyWarning(ctx context.Context, v *fsm.View, destr
 	}
 	ctx, cancel := timeShare(ctx, 4)
 	defer cancel()
-	var cut []string
+	var named, parts []string
+	hidden := 0
 	for _, l := range s.remoteLinks(ctx, v, nil) {
-		if destroyed[l.To] {
-			cut = append(cut, fmt.Sprintf("%q to %q with cost %d", l.From, l.To, l.Cost))
+		switch {
+		case !destroyed[l.To]:
+		case permissionsIn(ctx).AllowsRemote(access.See, l.From):
+			named = append(named, fmt.Sprintf("%q to %q with cost %d", l.From, l.To, l.Cost))
+		default:
+			hidden++
 		}
 	}
-	if len(cut) == 0 {
+	if len(named) > 0 {
+		parts = append(parts, brief.Join(named, ", "))
+	}
+	if hidden > 0 {
+		parts = append(parts, api.Plural(hidden, "link")+" that your grant hides")
+	}
+	if len(parts) == 0 {
 		return ""
 	}
 	return "this ends links from other clusters, which no revert or undo restores; " +
-		"if the topic returns, repeat floe link there: " + brief.Join(cut, ", ")
+		"if the topic returns, repeat floe link there: " + strings.Join(parts, ", and ")
 }
 
-// remoteLinks is like links, but returns only those of other clusters.
+// remoteLinks is like links, but returns only those of other clusters, even if the caller's grant hides their source.
 func (s *incomingService) remoteLinks(ctx context.Context, v *fsm.View, to *topics.Topic) (out []api.IncomingLink) {
 	for _, a := range s.announced(ctx, v) {
 		name := cmp.Or(a.Name, a.ClusterID)
@@ -88,7 +101,7 @@ func (s *incomingService) remoteLinks(ctx context.Context, v *fsm.View, to *topi
 		}
 		for _, l := range a.Links {
 			from, target := name+"/"+l.From, v.Graph.ByID(l.To)
-			if target != nil && (to == nil || l.To == to.ID) && permissionsIn(ctx).AllowsRemote(access.See, from) {
+			if target != nil && (to == nil || l.To == to.ID) {
 				link := api.IncomingLink{From: from, To: target.Name, Cost: l.Cost, Cluster: name}
 				link.Principal, link.Denied = linkAccess(v, a.Name, target.Name)
 				out = append(out, link)

@@ -116,17 +116,21 @@ func previewOf[O fsm.Op](p *planner, requested func(context.Context, *http.Reque
 	})
 }
 
-// discarded counts the events that op would discard from the one topic that it changes. It uses the local replica, and
-// leaves any refusal to the proposal.
-func (p *planner) discarded(ctx context.Context, op fsm.Op) *api.Discarded {
+// removed returns the response to op, which removes one topic or something of it. It uses the local replica, and leaves
+// any refusal to the proposal.
+func (p *planner) removed(ctx context.Context, op fsm.Op) api.Removed {
+	out := api.Removed{Removed: 1}
 	t, err := p.try(ctx, p.replica.View(), op)
 	if err != nil {
-		return nil
+		return out
 	}
 	if losses := t.Losses(ctx); len(losses) > 0 {
-		return losses[0].Discarded
+		out.Discarded = losses[0].Discarded
 	}
-	return nil
+
+	warnings := []string{t.HiddenLinksWarning(), p.incoming.destroyWarning(ctx, t.Before, t.Destroyed())}
+	out.Warning = strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; ")
+	return out
 }
 
 // addConnected adds the NATS and HTTP subscribers of the destroyed topics to the losses.

@@ -2,10 +2,14 @@ package http
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
 	"floe/fsm"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 )
 
 func (s *topicService) listPolicies(v *fsm.View, _ query) ([]api.Policy, error) {
@@ -33,8 +37,22 @@ func (s *topicService) setPolicy(ctx context.Context, r *http.Request, req api.P
 	if err := p.Check(); err != nil {
 		return api.Policy{}, err
 	}
-	_, err := s.replica.propose(ctx, r, fsm.SetPolicy{Policy: p})
-	return PolicyToAPI(p.StoredAt(s.replica.View().Version)), err
+	if _, err := s.replica.propose(ctx, r, fsm.SetPolicy{Policy: p}); err != nil {
+		return api.Policy{}, err
+	}
+
+	v := s.replica.View().VisibleTo(permissionsIn(ctx))
+	stored := PolicyToAPI(p.StoredAt(v.Version))
+	var warnings []string
+	isPartial := func(part string) bool { return len(part) > 1 && strings.ContainsAny(part, "*>") }
+	if slices.ContainsFunc(strings.Split(p.Pattern, "."), isPartial) && len(plan.Matching(v.Graph, []string{p.Pattern})) == 0 {
+		warnings = append(warnings, fmt.Sprintf("a wildcard is a whole part between dots, so %q matches only that very name", p.Pattern))
+	}
+	if p.Unlimited() && stored.KeepSeconds != 0 {
+		warnings = append(warnings, "--keep has a limit until all nodes are upgraded; set the policy again then to lift it")
+	}
+	stored.Warning = strings.Join(warnings, "; ")
+	return stored, nil
 }
 
 func (s *topicService) removePolicy(ctx context.Context, r *http.Request) (api.Removed, error) {

@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"floe/topics/access"
 	"floe/transport/http/api"
-	"floe/transport/http/internal/plan"
 	"floe/transport/standing"
 )
 
@@ -110,27 +108,4 @@ func hideProblems(all []string) []string {
 		return []string{}
 	}
 	return []string{hiddenProblem}
-}
-
-// visibleTraffic returns the part of a node's counters that belongs to the topics and links that p may see.
-func visibleTraffic(p *access.Permissions, all NodeTraffic) (out NodeTraffic) {
-	if p == nil {
-		return all
-	}
-	for _, t := range all.Topics {
-		if !p.Allows(access.See, t.Name) {
-			continue
-		}
-		links := t.Links
-		t.Links = nil
-		for _, l := range links {
-			if p.Allows(access.See, l.To) || strings.HasPrefix(l.Remote, plan.RemoteFloe) && p.AllowsRemote(access.See, l.To) {
-				t.Links = append(t.Links, l)
-			}
-		}
-		out.Topics = append(out.Topics, t)
-		out.Events = sum(out.Events,
-			api.Counts{Offered: t.Offered, Delivered: t.Delivered, Dropped: t.Dropped, Queued: t.Queued})
-	}
-	return out
 }

@@ -88,8 +88,7 @@ func (s *topicService) destroy(ctx context.Context, r *http.Request) (api.Remove
 	if err := s.replica.offerUndo(ctx, r, op); err != nil {
 		return api.Removed{}, err
 	}
-	removed := api.Removed{Removed: 1, Discarded: s.planner.discarded(ctx, op)}
-	removed.Warning = s.planner.incoming.destroyWarning(ctx, s.replica.View(), map[string]bool{queryOf(r).Get("name"): true})
+	removed := s.planner.removed(ctx, op)
 	_, err := s.replica.propose(ctx, r, op)
 	return removed, err
 }
@@ -224,7 +223,7 @@ func (s *topicService) unsubscribe(ctx context.Context, r *http.Request) (api.Re
 	if err != nil {
 		return api.Removed{}, err
 	}
-	discarded := s.planner.discarded(ctx, op)
+	removed := s.planner.removed(ctx, op)
 	result, err := s.replica.propose(ctx, r, op)
 	if err != nil {
 		return api.Removed{}, err
@@ -232,5 +231,6 @@ func (s *topicService) unsubscribe(ctx context.Context, r *http.Request) (api.Re
 	if o, ok := op.(fsm.Unsubscribe); ok && result.Count == 0 {
 		return api.Removed{}, noSubscriber(o)
 	}
-	return api.Removed{Removed: result.Count, Discarded: discarded}, nil
+	removed.Removed = result.Count
+	return removed, nil
 }

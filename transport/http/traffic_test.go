@@ -1,7 +1,6 @@
 package http_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -73,25 +72,3 @@ func TestTrafficIncludesStreamSubscribers(t *testing.T) {
 		t.Error(d)
 	}
 }
-
-func TestTopicFiguresAddQuietTopicsOnlyIfTheyHaveABacklog(t *testing.T) {
-	w := newFixture(t)
-	var stats delivery.Stats
-	for i, queued := range []uint64{0, 0, 0, 1, 1, 1} {
-		name := fmt.Sprint("t", i)
-		w.Do(t, "POST", "/v1/topics", api.NewTopic{Name: name})
-		stats.Topics = append(stats.Topics, delivery.TopicStats{ID: w.group.View().Graph.ID(name), Name: name,
-			Published: uint64(100 - 10*i), Receivers: []delivery.ReceiverStats{{Counts: delivery.Counts{Offered: queued, Queued: queued}}}})
-	}
-	var got []string
-	for _, topic := range floehttp.TopicFigures(w.group.View(), stats, noNatives{}, 2) {
-		got = append(got, topic.Name)
-	}
-	if diff := cmp.Diff([]string{"t0", "t1", "t3", "t4"}, got); diff != "" {
-		t.Error(diff)
-	}
-}
-
-type noNatives struct{ floehttp.Natives }
-
-func (noNatives) ByTopic() map[topics.ID]delivery.Counts { return nil }

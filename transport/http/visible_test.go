@@ -163,18 +163,6 @@ func TestFormerMemberGivesItsCompleteStatusOnlyOnItsMachine(t *testing.T) {
 	}
 }
 
-func TestTrafficUnderAGrantHasOnlyVisibleTopicsAndLinks(t *testing.T) {
-	links := []api.LinkTraffic{{To: "a"}, {To: "west/x", Remote: "floe west"}, {To: "west/local"}, {To: "east/x", Remote: "floe east"}}
-	a := api.TopicTraffic{Name: "a", Offered: 1, Delivered: 2, Dropped: 3, Queued: 4, Links: links}
-	all := NodeTraffic{Published: 9, Topics: []api.TopicTraffic{{Name: "secret", Offered: 9}, a}}
-	a.Links = links[:2]
-	want := NodeTraffic{Topics: []api.TopicTraffic{a}, Events: api.Counts{Offered: 1, Delivered: 2, Dropped: 3, Queued: 4}}
-	p := readerGroup(t).View().Grants.Of("token:team")
-	if d := cmp.Diff(want, visibleTraffic(p, all)) + cmp.Diff(all, visibleTraffic(nil, all)); d != "" {
-		t.Error(d)
-	}
-}
-
 func TestMetricsUnderAGrantNameOnlyVisibleTopics(t *testing.T) {
 	var gauges []prometheus.Collector
 	for name, label := range map[string][2]string{"shown": {"topic", "a"}, "other": {"node", "n1"}, "secret1": {"topic", "b"}, "secret2": {"target", "b"}} {

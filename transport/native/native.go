@@ -358,6 +358,24 @@ func (n *Native) ByTopic() map[topics.ID]delivery.Counts {
 	return all
 }
 
+// EachTopic visits the counters that [Native.ByTopic] sums, without copying them. visit must not keep or modify them, or
+// call n.
+func (n *Native) EachTopic(visit func(topics.ID, *delivery.Counts)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var closed delivery.Counts
+	var id topics.ID
+	for id, closed = range n.closed {
+		visit(id, &closed)
+	}
+	for s := range n.local {
+		s.queue.eachTopic(visit)
+	}
+	for c := range n.clients {
+		c.queue.eachTopic(visit)
+	}
+}
+
 // notifyChanged wakes the goroutines that wait on n.changed. n.mu must be held.
 func (n *Native) notifyChanged() {
 	close(n.changed)

@@ -393,27 +393,37 @@ func (q *queue) unsent() int {
 	return q.sealed().Waiting() + q.taken
 }
 
-// addTo adds the queue's per-topic counters to all. The topics of events dropped from the spool are unknown, so until
-// the queue is empty those drops are estimated in proportion to each topic's backlog.
+// addTo adds the queue's per-topic counters to all.
 func (q *queue) addTo(all map[topics.ID]delivery.Counts) {
+	q.eachTopic(func(id topics.ID, c *delivery.Counts) {
+		sum := all[id]
+		sum.Offered += c.Offered
+		sum.Delivered += c.Delivered
+		sum.Dropped[delivery.QueueFull] += c.Dropped[delivery.QueueFull]
+		sum.Queued += c.Queued
+		all[id] = sum
+	})
+}
+
+// eachTopic visits the queue's per-topic counters. The topics of events dropped from the spool are unknown, so until
+// the queue is empty those drops are estimated in proportion to each topic's backlog.
+func (q *queue) eachTopic(visit func(topics.ID, *delivery.Counts)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.closed { // close has counted what it dropped
 		q.countDrops()
 	}
 	waiting := uint64(q.sealed().Waiting())
+	var c delivery.Counts
 	for _, t := range q.byTopic {
-		id := t.topic
 		if t.put == 0 {
 			continue
 		}
-		queued := (t.put - t.taken - t.dropped) * waiting / max(1, waiting+q.untallied)
-		c := all[id]
-		c.Offered += t.put
-		c.Delivered += t.taken
-		c.Dropped[delivery.QueueFull] += t.put - t.taken - queued
-		c.Queued += queued
-		all[id] = c
+		c.Offered = t.put
+		c.Delivered = t.taken
+		c.Queued = (t.put - t.taken - t.dropped) * waiting / max(1, waiting+q.untallied)
+		c.Dropped[delivery.QueueFull] = t.put - t.taken - c.Queued
+		visit(t.topic, &c)
 	}
 }
 

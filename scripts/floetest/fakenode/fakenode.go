@@ -20,6 +20,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/http"
 	"floe/transport/http/api"
+	"floe/transport/http/top"
 	"floe/transport/ice/proto"
 	"floe/transport/standing"
 	"floe/transport/typed"
@@ -46,7 +47,7 @@ func NewServer(c http.Config) *http.Server {
 	c.Natives = cmp.Or[http.Natives](c.Natives, idle{})
 	c.Endpoints = cmp.Or[http.Endpoints](c.Endpoints, idle{})
 	c.MessageTraces = cmp.Or[http.MessageTraces](c.MessageTraces, idle{})
-	c.Traffic = cmp.Or[http.Traffic](c.Traffic, idle{})
+	c.Traffic = cmp.Or[top.Nodes](c.Traffic, idle{})
 	c.Principals = cmp.Or[http.Principals](c.Principals, idle{})
 	c.Settings = cmp.Or[http.Settings](c.Settings, noSettings{})
 	c.Figures = cmp.Or[http.Figures](c.Figures, hub)
@@ -175,13 +176,14 @@ func (idle) Handover(_ context.Context, node string) api.Handover {
 	return api.Handover{Node: node, State: api.HandoverSilent}
 }
 
-func (idle) Interest(topics.ID) (int, []string)                               { return 0, nil }
-func (idle) ByTopic() map[topics.ID]delivery.Counts                           { return nil }
-func (idle) PassedOver(string) string                                         { return "" }
-func (idle) Trace(api.MessageFilter, int) http.MessageTrace                   { return idleTrace{} }
-func (idle) Traffic(context.Context) (map[string]http.NodeTraffic, []string)  { return nil, nil }
-func (idle) Certificates(context.Context) ([]certs.Holder, map[string]string) { return nil, nil }
-func (idle) Clusters(context.Context) map[string]string                       { return nil }
+func (idle) Interest(topics.ID) (int, []string)                                  { return 0, nil }
+func (idle) ByTopic() map[topics.ID]delivery.Counts                              { return nil }
+func (idle) PassedOver(string) string                                            { return "" }
+func (idle) Trace(api.MessageFilter, int) http.MessageTrace                      { return idleTrace{} }
+func (idle) IDs() []string                                                       { return nil }
+func (idle) Reports(context.Context, map[string]top.Query) map[string]top.Report { return nil }
+func (idle) Certificates(context.Context) ([]certs.Holder, map[string]string)    { return nil, nil }
+func (idle) Clusters(context.Context) map[string]string                          { return nil }
 
 // idleTrace is a trace of messages that sees none.
 type idleTrace struct{}

@@ -37,6 +37,8 @@ type FailedFile struct {
 	// The length of a removed receiver's backlog is unknown, so To is then only an upper limit.
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
+	// ReplayWarning is set if the current policy of the topic can drop these events after a replay.
+	ReplayWarning string `json:"replay_warning,omitempty"`
 }
 
 // FailedData is a part of a file of failed events. It may end within a line.

@@ -14,6 +14,8 @@ type History struct {
 	Floor uint64 `json:"floor"`
 	// Changes are sorted by index.
 	Changes []Record `json:"changes"`
+	// Older counts the retained changes before these that match the request too.
+	Older int `json:"older,omitempty"`
 }
 
 // Record describes the atomic change that was applied at one Raft index.

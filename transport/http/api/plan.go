@@ -1,9 +1,6 @@
 package api
 
-import (
-	"fmt"
-	"slices"
-)
+import "slices"
 
 // Plan describes the consequences of a change.
 type Plan struct {
@@ -39,10 +36,4 @@ type Gain struct {
 func (p Plan) NeedsConsent() bool {
 	durable := func(l Loss) bool { return l.Discarded != nil && l.Discarded.Durable }
 	return len(p.Gains)+len(p.AtRisk) > 0 || slices.ContainsFunc(p.Losses, durable)
-}
-
-// DurabilityWarning returns the warning for a link from a durable topic to an ordinary one.
-func (l Link) DurabilityWarning() string {
-	return fmt.Sprintf("the link from the durable topic %q leads to %q, which is not durable, so its subscribers can lose "+
-		"events; floe policy set makes it durable", l.From, l.To)
 }

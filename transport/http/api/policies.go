@@ -22,6 +22,8 @@ type Policy struct {
 	RetrySeconds float64 `json:"retry_seconds,omitempty"`
 	// Receipts makes floe answer each NATS request to the topic itself, once the event is on disk. It needs Durable.
 	Receipts bool `json:"receipts,omitempty"`
+	// Warning is set in the response to setting a policy that may not do what was meant.
+	Warning string `json:"warning,omitempty"`
 }
 
 var daysOrWeeks = regexp.MustCompile(`^(\d{1,5}(?:\.\d+)?) ?(d|days?|w|weeks?)(\d.*)?$`)

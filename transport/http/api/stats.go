@@ -93,6 +93,17 @@ type TopicTraffic struct {
 	FailingGroups int `json:"failing_groups,omitempty"`
 	// Links lists the links that have forwarded an event.
 	Links []LinkTraffic `json:"links,omitempty"`
+	// MoreLinks is set in [Top] if Links may omit some of those.
+	MoreLinks bool `json:"more_links,omitempty"`
+	// Recent is set in [Top]. It estimates the events of the last 2 to 4 s, including those over links, and ranks the topics.
+	Recent uint64 `json:"recent,omitempty"`
+	// Partial is set in [Top] if the counters lack the part of one of its nodes, so that they yield no rate.
+	Partial bool `json:"partial,omitempty"`
+}
+
+// Counts returns the counters of the topic's receivers.
+func (t TopicTraffic) Counts() Counts {
+	return Counts{Offered: t.Offered, Delivered: t.Delivered, Dropped: t.Dropped, Queued: t.Queued}
 }
 
 // LinkTraffic holds the counter of one link.
@@ -103,6 +114,9 @@ type LinkTraffic struct {
 	// Forwarded counts the events that the link forwarded.
 	Forwarded uint64 `json:"forwarded"`
 }
+
+// TopLimit limits what each node contributes to [Top]: busy topics, other topics with a backlog, links, endpoints and routes.
+const TopLimit = 1000
 
 // Top sums the counters of all nodes since they started. Compute rates from two successive responses.
 type Top struct {
@@ -118,10 +132,13 @@ type Top struct {
 	Published uint64 `json:"published"`
 	// Subjects sums the counters of all subjects that name no topic.
 	Subjects SubjectTraffic `json:"subjects"`
-	// Topics holds the busiest topics of each node, and others with a backlog, sorted by name. Endpoints holds the
-	// destinations of RMR messages.
-	// Routes holds the busiest routes of each node, sorted by message type and subscription id.
-	Topics    []TopicTraffic    `json:"topics"`
+	// Topics holds the requested topics, those that are busiest now or were used last, and others with a backlog, sorted
+	// by name.
+	Topics []TopicTraffic `json:"topics"`
+	// Truncated is set if Topics may omit a topic that has had events. Otherwise the counters of any other topic are 0.
+	Truncated bool `json:"truncated,omitempty"`
+	// Endpoints holds the destinations of RMR messages. Routes holds the busiest routes of each node, sorted by message
+	// type and subscription id.
 	Endpoints []EndpointTraffic `json:"endpoints"`
 	Routes    []RouteTraffic    `json:"routes"`
 }

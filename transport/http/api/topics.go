@@ -54,8 +54,10 @@ type Link struct {
 	// responding node. It is that cluster's limit, in bytes.
 	LowerSizeMax int `json:"lower_size_max,omitempty"`
 	// Warning is set in the response to a link with an address if the endpoints that its target publishes for events are
-	// unusable, or carry plaintext although the address has ssl or wss.
+	// unusable, or carry plaintext.
 	Warning string `json:"warning,omitempty"`
+	// Warnings is set in the response to a new link. It has all that floe link warns of, including Warning.
+	Warnings []string `json:"warnings,omitempty"`
 	// Figures holds the responding node's stats for a link that leaves the cluster or leads to RMR messages. Its state
 	// shows whether the target is reachable. It is set only when links are listed.
 	*Figures
@@ -111,7 +113,7 @@ type Removed struct {
 	Removed int `json:"removed"`
 	// Discarded is set if events were queued for a removed topic, link or subscriber.
 	Discarded *Discarded `json:"discarded,omitempty"`
-	// Warning names the links from other clusters that led to a removed topic.
+	// Warning names the links from other clusters that led to a removed topic, and counts those that the caller's grant hides.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -203,6 +205,8 @@ type Cluster struct {
 	// Replace, in a request, lets the addresses lead to a successor of the cluster that has this name, such as one that
 	// was restored from its backup. Links keep their costs and backlogs, and lead to its topics of the same names.
 	Replace bool `json:"replace,omitempty"`
+	// Warning is set in the response to adding a cluster that is registered under another name too.
+	Warning string `json:"warning,omitempty"`
 }
 
 // ParseCost parses a link cost, which is a signed 32-bit decimal integer.

@@ -24,9 +24,6 @@ import (
 	"floe/transport/standing"
 )
 
-// EncryptLinksHint says how to encrypt the links to another cluster.
-const EncryptLinksHint = "encryption needs TLS and --clusters-ca on all nodes of both clusters"
-
 func (n *Node) makeFederation() error {
 	n.dedupe = client.NewDedupe(0)
 	config := federation.Config{

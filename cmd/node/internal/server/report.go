@@ -12,9 +12,8 @@ import (
 	"floe/cluster"
 	"floe/cmd/node/internal/metrics"
 	"floe/cmd/node/internal/server/peercall"
-	"floe/transport/delivery"
-	"floe/transport/http"
 	"floe/transport/http/api"
+	"floe/transport/http/top"
 	"floe/transport/native"
 	"floe/transport/rmr/relay"
 )
@@ -25,14 +24,14 @@ const askTime = time.Second
 // The peer calls that collect cluster-wide status.
 var (
 	reportMethod  = peercall.Method[peercall.None, api.NodeReport]{Name: "node.report", Timeout: askTime}
-	trafficMethod = peercall.Method[peercall.None, http.NodeTraffic]{Name: "node.traffic", Timeout: askTime}
+	trafficMethod = peercall.Method[top.Query, top.Report]{Name: "node.traffic", Timeout: askTime, OptionalRequest: true}
 )
 
 // serveReports registers the handlers for the other nodes' status requests.
 func (n *Node) serveReports() {
 	n.directory.Serve()
 	reportMethod.Serve(n.cluster, func(context.Context, peercall.None) api.NodeReport { return n.report() })
-	trafficMethod.Serve(n.cluster, func(context.Context, peercall.None) http.NodeTraffic { return n.nodeTraffic() })
+	trafficMethod.Serve(n.cluster, n.nodeTraffic)
 }
 
 // report returns this node's own status. The requesting node adds the fields that come from cluster membership.
@@ -55,17 +54,17 @@ func (n *Node) report() api.NodeReport {
 	r.Draining = n.cluster.Draining()
 	r.Queues = n.queues()
 	r.Peers = metrics.BusiestPeers(listeners)
-	r.Events, r.Messages = eventCounts(n.hub.Total(), n.native.Stats()), messageCounts(n.relay.Stats().Total)
+	r.Events, r.Messages = eventCounts(top.CountsOf(new(n.hub.Total())), n.native.Stats()), messageCounts(n.relay.Stats().Total)
 	return r
 }
 
 // eventCounts sums the counters of Ice and native (connection-scoped) subscribers. The latter are not read atomically,
 // so their queued count is derived from the others.
-func eventCounts(ice delivery.Counts, own native.Stats) api.Counts {
+func eventCounts(ice api.Counts, own native.Stats) api.Counts {
 	past := own.Delivered + own.Dropped
 	offered := max(own.Offered, past)
 	return api.Counts{Offered: ice.Offered + offered, Delivered: ice.Delivered + own.Delivered,
-		Dropped: ice.Lost() + own.Dropped, Queued: ice.Queued + offered - past}
+		Dropped: ice.Dropped + own.Dropped, Queued: ice.Queued + offered - past}
 }
 
 func messageCounts(c relay.Counts) api.Counts {
@@ -73,39 +72,42 @@ func messageCounts(c relay.Counts) api.Counts {
 }
 
 // nodeTraffic returns this node's counters for its busiest topics, endpoints and routes, and for topics with a backlog.
-func (n *Node) nodeTraffic() http.NodeTraffic {
-	events, messages, streams := n.hub.Stats(), n.relay.Stats(), n.native.Stats()
-	t := http.NodeTraffic{Events: eventCounts(events.Total, streams), Messages: messageCounts(messages.Total),
-		Topics: http.TopicFigures(n.cluster.View(), events, n.native, metrics.MaxTopics)}
-	c := n.native.ByTopic()[0]
-	t.Published = events.Incoming + streams.PublishedWithoutTopic
-	t.Subjects = api.SubjectTraffic{Published: streams.PublishedWithoutTopic,
-		Counts: api.Counts{Offered: c.Offered, Delivered: c.Delivered, Dropped: c.Lost(), Queued: c.Queued}}
-	links := 0
-	for i := range t.Topics {
-		of := &t.Topics[i]
-		of.Links = of.Links[:min(len(of.Links), max(0, metrics.MaxLinks-links))]
-		links += len(of.Links)
+func (n *Node) nodeTraffic(_ context.Context, q top.Query) top.Report {
+	t := top.Source{View: n.cluster.View(), Hub: n.hub, Streams: n.native}.Report(q)
+	if q.Grant != nil || len(q.Only) > 0 {
+		return t
 	}
+
+	messages, streams := n.relay.Stats(), n.native.Stats()
+	t.Events = eventCounts(t.Events, streams)
+	t.Messages = messageCounts(messages.Total)
+	t.Published += streams.PublishedWithoutTopic
+	t.Subjects.Published = streams.PublishedWithoutTopic
+
 	slices.SortStableFunc(messages.Endpoints, func(a, b relay.EndpointStats) int { return cmp.Compare(b.Offered, a.Offered) })
-	for _, e := range messages.Endpoints[:min(len(messages.Endpoints), metrics.MaxEndpoints)] {
+	for _, e := range messages.Endpoints[:min(len(messages.Endpoints), api.TopLimit)] {
 		t.Endpoints = append(t.Endpoints, api.EndpointTraffic{Name: e.Name, Dead: e.Dead, Counts: messageCounts(e.Counts)})
 	}
 	slices.SortStableFunc(messages.Routes, func(a, b relay.RouteStats) int { return cmp.Compare(b.Messages, a.Messages) })
-	for _, r := range messages.Routes[:min(len(messages.Routes), metrics.MaxRoutes)] {
+	for _, r := range messages.Routes[:min(len(messages.Routes), api.TopLimit)] {
 		t.Routes = append(t.Routes, api.RouteTraffic{MType: r.MType, SubID: r.SubID, Messages: r.Messages})
 	}
 	return t
 }
 
-// trafficAPI implements http.Traffic.
+// trafficAPI implements top.Nodes.
 type trafficAPI struct{ *Node }
 
-// Traffic returns the counters of each node, and the ids of the nodes that did not respond.
-func (f trafficAPI) Traffic(ctx context.Context) (by map[string]http.NodeTraffic, missing []string) {
-	by, failed := trafficMethod.Gather(ctx, f.cluster, f.others(), peercall.None{})
-	by[f.cluster.ID()] = f.nodeTraffic()
-	return by, slices.Sorted(maps.Keys(failed))
+func (f trafficAPI) IDs() []string { return append(f.others(), f.cluster.ID()) }
+
+func (f trafficAPI) Reports(ctx context.Context, queries map[string]top.Query) map[string]top.Report {
+	method := trafficMethod
+	method.Local = f.nodeTraffic
+	reports := map[string]top.Report{}
+	method.Each(ctx, f.cluster, slices.Collect(maps.Keys(queries)),
+		func(node string) top.Query { return queries[node] },
+		func(node string, r top.Report) { reports[node] = r })
+	return reports
 }
 
 // others returns the ids of all other known nodes.

@@ -223,7 +223,7 @@ func (n *Node) linkWarnings() []string {
 	if len(links) == 0 { // they were removed meanwhile
 		return nil
 	}
-	return []string{fmt.Sprintf("unencrypted %s; %s", nameSome("link", links), EncryptLinksHint)}
+	return []string{fmt.Sprintf("unencrypted %s; %s", nameSome("link", links), api.EncryptLinksHint)}
 }
 
 // nameSome returns a noun, in the plural if necessary, followed by the first few names.

@@ -61,7 +61,7 @@ func (p *applyPlan) undoEach(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View,
 		if op == nil {
 			continue
 		}
-		if o, ok := op.(fsm.DestroyTopic); ok && p.isUsed(v.VisibleTo(p.permissions).Graph.Topic(o.Name)) {
+		if o, ok := op.(fsm.DestroyTopic); ok && p.isUsed(v.Graph.Topic(o.Name)) {
 			p.warn("not undone: topic %q now has subscribers or other links; floe destroy removes it", o.Name)
 			continue
 		}
@@ -144,7 +144,7 @@ func (p *applyPlan) admit(v *fsm.View, op fsm.Op) (fsm.Op, error) {
 }
 
 // limitUndo says what a caller with a grant cannot undo. If the grant would refuse the revert, the caller gets an undo
-// file for the rest. Neither depends on links that the caller cannot see.
+// file for the rest. Links that the caller cannot see have a warning of their own.
 func (p *applyPlan) limitUndo() {
 	refused := slices.ContainsFunc(p.all.Inverse(p.batch, p.after), func(op fsm.Op) bool {
 		l, isLink := op.(fsm.Link)
@@ -154,8 +154,5 @@ func (p *applyPlan) limitUndo() {
 	if refused {
 		p.revertible = false
 		p.warn("your grant cannot undo all of this: subscriptions, and links that you may not create, need an administrator")
-	}
-	if len(p.destroyed) > 0 {
-		p.warn("destroyed topics also lose any links with topics that your grant hides; those are not listed, and your undo does not restore them")
 	}
 }

@@ -66,12 +66,12 @@ func (t Transition) lostReceivers(was *topics.Topic) (loss api.Loss, serials []u
 		}
 	}
 	slices.Sort(loss.Subscribers)
-	for _, l := range t.Before.VisibleLinks(t.Viewer, was) {
+	for _, l := range was.Links { // the backlog of a hidden link holds events of this topic too
 		if l.Remote == nil || t.keepsLink(was.Name, l) { // a local link has no queue
 			continue
 		}
 		serials = append(serials, l.Serial)
-		if to, remote := LinkName(t.Before, l); remote == RemoteIceStorm {
+		if to, remote := LinkName(t.Before, l); remote == RemoteIceStorm && t.Before.SeesTarget(t.Viewer, l) {
 			loss.Links = append(loss.Links, to)
 		}
 	}

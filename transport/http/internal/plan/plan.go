@@ -64,6 +64,9 @@ func (t Transition) Harm(ctx context.Context) api.Plan {
 	for _, d := range p.AtRisk {
 		p.Warnings = append(p.Warnings, riskWarning(d))
 	}
+	if warning := t.HiddenLinksWarning(); warning != "" {
+		p.Warnings = append(p.Warnings, warning)
+	}
 	p.Warnings = slices.Concat(p.Warnings, t.policyWarnings(), t.linkWarnings())
 	return p
 }

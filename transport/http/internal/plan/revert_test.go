@@ -12,13 +12,13 @@ import (
 	"floe/transport/http/internal/plan"
 )
 
-func notReverted(t *testing.T, v *fsm.View, index uint64) []string {
+func notReverted(t *testing.T, v *fsm.View, viewer *access.Permissions, index uint64) []string {
 	t.Helper()
-	batch, err := v.RevertTo(index)
+	batch, err := v.VisibleTo(viewer).RevertTo(index)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return plan.NotReverted(v, index, batch)
+	return plan.NotReverted(v, viewer, index, batch)
 }
 
 func TestNotRevertedNamesLaterSettingsAndSubscribers(t *testing.T) {
@@ -38,12 +38,12 @@ func TestNotRevertedNamesLaterSettingsAndSubscribers(t *testing.T) {
 		fmt.Sprintf("not reverted: RMR listeners: add h:1, remove policy earlier (index %d)", index+5),
 		`not reverted: changes of the subscribers of "A", "B"`,
 	}
-	if diff := cmp.Diff(want, notReverted(t, v, index)); diff != "" {
+	if diff := cmp.Diff(want, notReverted(t, v, nil, index)); diff != "" {
 		t.Error(diff)
 	}
 
 	want = []string{`not reverted: changes of the subscribers of "A"`}
-	if diff := cmp.Diff(want, notReverted(t, v.VisibleTo(v.Grants.Of("cert:a")), index)); diff != "" {
+	if diff := cmp.Diff(want, notReverted(t, v, v.Grants.Of("cert:a"), index)); diff != "" {
 		t.Errorf("with a grant: %s", diff)
 	}
 }
@@ -56,7 +56,7 @@ func TestNotRevertedIsEmptyIfTheRevertTakesBackAll(t *testing.T) {
 	g.Must(fsm.DestroyTopic{Name: "old"}, fsm.CreateTopic{Name: "new"}, apitest.SubscribeOp("new", "s", ""),
 		fsm.Link{From: "A", To: "new"}, fsm.AddGroup{Topic: "A", Name: "g"}, fsm.SetMember{Member: fsm.Member{ID: "n2"}})
 
-	if got := notReverted(t, g.View(), index); got != nil {
+	if got := notReverted(t, g.View(), nil, index); got != nil {
 		t.Errorf("got %q", got)
 	}
 }
@@ -68,7 +68,7 @@ func TestNotRevertedCountsTheSettingsBeyondItsLimit(t *testing.T) {
 		g.Must(fsm.SetRelay{On: true, MType: &mtype})
 	}
 
-	got := notReverted(t, g.View(), index)
+	got := notReverted(t, g.View(), nil, index)
 	if len(got) != 21 || got[0] != "not reverted: 5 more before these, which floe history lists" {
 		t.Errorf("got %q", got)
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -182,29 +181,20 @@ func printFailedFile(ctx context.Context, s *command.Session, f api.FailedFile) 
 	return nil
 }
 
-// warnOfMaxAge names the topics whose current policy can drop a replayed event.
-func warnOfMaxAge(ctx context.Context, s *command.Session, list api.FailedList) {
-	hasBacklog := map[string]bool{} // by topic; the events of a backlog keep their age
+// warnOfReplay prints each warning of the listed files once.
+func warnOfReplay(s *command.Session, list api.FailedList) {
+	var warnings []string
 	for _, f := range list.Files {
-		if f.Topic != nil {
-			hasBacklog[*f.Topic] = hasBacklog[*f.Topic] || f.Cause == api.CauseRemoved
+		if f.ReplayWarning != "" {
+			warnings = append(warnings, f.ReplayWarning)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(hasBacklog)) {
-		topic, err := s.Client.Topic(ctx, name)
-		if err != nil || topic.Policy.MaxAgeSeconds == 0 { // the replay reports its own errors
-			continue
-		}
-		text := fmt.Sprintf("topic %q has --max-age, so a replayed event that waits for %gs is dropped", name, topic.Policy.MaxAgeSeconds)
-		if hasBacklog[name] {
-			text += "; for a removed receiver's backlog, that time counts from the publishing"
-		}
-		s.Warn("warning", errors.New(text))
-	}
+	slices.Sort(warnings)
+	s.PrintWarnings(slices.Compact(warnings))
 }
 
 func replayFailed(ctx context.Context, s *command.Session, _ *command.Call, list api.FailedList) error {
-	warnOfMaxAge(ctx, s, list)
+	warnOfReplay(s, list)
 	err := removeFailed(ctx, s, list, "replayed", s.Client.ReplayFailed)
 	if refused, ok := errors.AsType[*api.Error](err); ok {
 		switch refused.Kind {

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/cli/command"
-	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
@@ -72,13 +71,8 @@ func runAddCluster(ctx context.Context, s *command.Session, c *command.Call) err
 	if err != nil {
 		return err
 	}
-	known, _ := s.Client.Clusters(ctx) // the cluster is registered even if this fails
-	for _, other := range known {
-		if other.ID == added.ID && other.Name != added.Name {
-			console.Fprintf(s.Err, "warning: %q is the same cluster as %q, so events for either name go to the same topics; "+
-				"if it was started from a copy of the other's disks, remove this name and restore the site into a new cluster\n",
-				added.Name, other.Name)
-		}
+	if added.Warning != "" {
+		s.PrintWarnings([]string{added.Warning})
 	}
 	return s.Print(added, func() { s.Linef("%s is cluster %s", added.Name, added.ID) })
 }

@@ -54,11 +54,12 @@ subscribers, and durable backlogs are set aside. A destroyed topic returns with 
 subscriptions and a new id. Other changes since then stay, such as those of policies,
 access or the relay, and the command names them. On a terminal it asks for confirmation.`,
 			Flags: func(f *pflag.FlagSet) {
-				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, 0, math.MaxInt64), "to", "`INDEX` to revert to (required)")
+				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, 0, math.MaxInt64), "to", "keep the change at this `INDEX`, and undo all later ones")
+				flagvalue.AddWithoutDefault(f, flagvalue.Number(1, 1, math.MaxInt64), "before", "undo the change at this `INDEX` and all later ones")
 				f.Bool("diff", false, "only print what would change")
 				f.Bool("yes", false, "do not ask for confirmation")
 			},
-			Example: "floe revert --to 1200 --diff\nfloe revert --to 1200 --yes",
+			Example: "floe revert --to 1200 --diff\nfloe revert --before 1201 --yes",
 			Run:     runRevert},
 	}
 }
@@ -84,6 +85,10 @@ func runHistory(ctx context.Context, s *command.Session, c *command.Call) error 
 	}
 	return s.Print(h, func() {
 		s.HintIfEmpty(len(h.Changes), "no changes yet; --all includes internal changes")
+		if h.Older > 0 {
+			console.Fprintf(s.Err, "not listed: %s; --limit %d lists all, and --topic those of one topic\n",
+				api.Plural(h.Older, "older change"), h.Older+len(h.Changes))
+		}
 		w := tabwriter.NewWriter(s.Out, 0, 8, 2, ' ', 0)
 		for i := range h.Changes {
 			fmt.Fprintln(w, recordLine(&h.Changes[i]))
@@ -174,10 +179,14 @@ func printChange(s *command.Session, r *api.Record) error {
 }
 
 func runRevert(ctx context.Context, s *command.Session, c *command.Call) error {
-	if err := c.NeedFlags("revert", "to"); err != nil {
-		return err
+	if c.Flags.Changed("to") == c.Flags.Changed("before") {
+		return command.Usagef("`revert' needs either --to INDEX or --before INDEX; floe history lists the indexes")
 	}
 	to := uint64(c.Number("to"))
+	if c.Flags.Changed("before") {
+		to = uint64(c.Number("before")) - 1
+	}
+
 	var diff api.Reverted
 	var nothing bool
 	report := func() error { return s.Print(diff, func() { printReverted(s, diff, nothing) }) }

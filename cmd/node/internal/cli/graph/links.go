@@ -11,7 +11,6 @@ import (
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/cli/security"
-	"floe/cmd/node/internal/server"
 	"floe/topics"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
@@ -83,22 +82,10 @@ func runLink(ctx context.Context, s *command.Session, c *command.Call) error {
 		}
 	}
 	link, err := to.Link(ctx, req)
-	if err == nil {
-		warnUnencrypted(s, link)
+	if err == nil && link.Warnings == nil { // a node of v0.14.0 sends none
+		link.Warnings = link.WarningsFor(req)
 	}
-	if err == nil && link.Cost != req.Cost {
-		console.Fprintf(s.Err, "the repaired link keeps its cost %d; --replace changes it\n", link.Cost)
-	}
-	if link.LowerSizeMax > 0 {
-		console.Fprintf(s.Err, "warning: the cluster of %q has a lower --message-size-max (%d bytes); the link drops larger events, "+
-			"or sets them aside if %q is durable\n", link.To, link.LowerSizeMax, link.From)
-	}
-	if link.EndsDurability {
-		s.PrintWarnings([]string{link.DurabilityWarning()})
-	}
-	if link.Warning != "" {
-		s.PrintWarnings([]string{link.Warning})
-	}
+	s.PrintWarnings(link.Warnings)
 	if req.At != "" {
 		return withAddressHint(err)
 	}
@@ -165,8 +152,8 @@ func WithReplaceHint(err error) error {
 // scripts parse the list of links.
 func warnUnencrypted(s *command.Session, links ...api.Link) {
 	for _, l := range links {
-		if l.Encrypted != nil && !*l.Encrypted {
-			console.Fprintf(s.Err, "warning: the link from %q to %q is unencrypted; %s\n", l.From, l.To, server.EncryptLinksHint)
+		if warning := l.EncryptionWarning(); warning != "" {
+			s.PrintWarnings([]string{warning})
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -122,8 +121,8 @@ func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) erro
 		return err
 	}
 	reportPolicy(ctx, s, old, http.PolicyFromAPI(set))
-	if p.Unlimited() && set.KeepSeconds != 0 {
-		console.Fprintf(s.Err, "warning: --keep has a limit until all nodes are upgraded; set the policy again then to lift it\n")
+	if set.Warning != "" {
+		s.PrintWarnings([]string{set.Warning})
 	}
 	return s.Print(set, func() {})
 }
@@ -152,15 +151,10 @@ func reportPolicy(ctx context.Context, s *command.Session, old, p fsm.Policy) {
 		change = "was " + old.String()
 	}
 	all, err := s.Client.TopicsMatching(ctx, p.Pattern)
-	matching := len(all)
 	if err == nil { // the change is made either way
-		change += "; it matches " + api.Plural(matching, "topic")
+		change += "; it matches " + api.Plural(len(all), "topic")
 	}
 	console.Fprintf(s.Err, "policy %s: %s\n", p.String(), change)
-	isPartial := func(part string) bool { return len(part) > 1 && strings.ContainsAny(part, "*>") }
-	if matching == 0 && slices.ContainsFunc(strings.Split(p.Pattern, "."), isPartial) {
-		console.Fprintf(s.Err, "warning: a wildcard is a whole part between dots, so %q matches only that very name\n", p.Pattern)
-	}
 }
 
 func matchesTopic(pattern, name string) bool {

@@ -3,11 +3,12 @@ package monitor
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"math"
 	"os"
-	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -40,7 +41,7 @@ and DROPPED are lost. FORWARDED counts events that crossed a link, and MESSAGES
 those relayed by a route. Two columns are not rates: QUEUED is the current
 backlog. FAILING counts the unreachable subscribers and links, and the queue
 groups that lack a worker or repeat an event. Backlogs older than a second are
-listed with their size and age.`,
+listed with their size and age. A dash, or null in JSON, is a rate that is unknown.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Var(flagvalue.Duration(time.Second), "interval", "time between samples")
 				f.Var(flagvalue.Number(0, 0, math.MaxInt32), "count", "exit after this many samples; 0: never")
@@ -71,32 +72,62 @@ type topRates struct {
 	Backlogs   []api.Backlog `json:"backlogs"`
 }
 
+// perSecond is a rate, or unknown. JSON has null for the latter, and text a dash.
+type perSecond float64
+
+// unknown is the rate of a counter that was not in both samples, or that was summed over different nodes.
+const unknown perSecond = -1
+
+func (p perSecond) String() string {
+	if p == unknown {
+		return "-"
+	}
+	return strconv.FormatFloat(float64(p), 'f', 1, 64)
+}
+
+// MarshalJSON implements [json.Marshaler].
+func (p perSecond) MarshalJSON() ([]byte, error) {
+	if p == unknown {
+		return []byte("null"), nil
+	}
+	return json.Marshal(float64(p))
+}
+
+func (p perSecond) plus(other perSecond) perSecond {
+	if p == unknown || other == unknown {
+		return unknown
+	}
+	return p + other
+}
+
 // rates holds rates per second, except for Queued, which is the current backlog.
 type rates struct {
-	Offered   float64 `json:"offered"`
-	Delivered float64 `json:"delivered"`
-	Dropped   float64 `json:"dropped"`
-	Queued    uint64  `json:"queued"`
+	Offered   perSecond `json:"offered"`
+	Delivered perSecond `json:"delivered"`
+	Dropped   perSecond `json:"dropped"`
+	Queued    uint64    `json:"queued"`
 }
 
 type topicRate struct {
-	Name      string  `json:"name"`
-	Published float64 `json:"published"`
-	Arrived   float64 `json:"arrived"`
+	Name      string    `json:"name"`
+	Published perSecond `json:"published"`
+	Arrived   perSecond `json:"arrived"`
 	rates
 	Failing int `json:"failing"`
+
+	recent uint64 // see api.TopicTraffic
 }
 
 // subjectRate sums the subjects that name no topic.
 type subjectRate struct {
-	Published float64 `json:"published"`
+	Published perSecond `json:"published"`
 	rates
 }
 
 type linkRate struct {
-	From      string  `json:"from"`
-	To        string  `json:"to"`
-	Forwarded float64 `json:"forwarded"`
+	From      string    `json:"from"`
+	To        string    `json:"to"`
+	Forwarded perSecond `json:"forwarded"`
 }
 
 type endpointRate struct {
@@ -107,9 +138,9 @@ type endpointRate struct {
 
 // routeRate is the rate of the routes for one message type and subscription id (-1 for none).
 type routeRate struct {
-	MType    int32   `json:"mtype"`
-	SubID    int32   `json:"subid"`
-	Messages float64 `json:"messages"`
+	MType    int32     `json:"mtype"`
+	SubID    int32     `json:"subid"`
+	Messages perSecond `json:"messages"`
 }
 
 func runTop(ctx context.Context, s *command.Session, c *command.Call) error {
@@ -169,84 +200,6 @@ func takeSample(ctx context.Context, s *command.Session) (sample topSample, err 
 	sample.at = time.Now()
 	wg.Wait()
 	return sample, cmp.Or(err, statusErr)
-}
-
-// ratesOf computes the rates between two samples. A counter that decreased, because a node restarted or did not
-// respond, yields 0.
-func ratesOf(prev, now api.Top, elapsed time.Duration) topRates {
-	per := func(a, b uint64) float64 {
-		if b < a || elapsed <= 0 {
-			return 0
-		}
-		return float64(b-a) / elapsed.Seconds()
-	}
-	counts := func(a, b api.Counts) rates {
-		return rates{Offered: per(a.Offered, b.Offered), Delivered: per(a.Delivered, b.Delivered),
-			Dropped: per(a.Dropped, b.Dropped), Queued: b.Queued}
-	}
-	out := topRates{Seconds: elapsed.Seconds(), Nodes: now.Nodes, Missing: now.Missing,
-		Events: counts(prev.Events, now.Events), Messages: counts(prev.Messages, now.Messages),
-		Topics: []topicRate{}, Links: []linkRate{}, Endpoints: []endpointRate{}, Routes: []routeRate{}}
-	out.Subjects = subjectRate{per(prev.Subjects.Published, now.Subjects.Published), counts(prev.Subjects.Counts, now.Subjects.Counts)}
-	topics, links, endpoints := map[string]api.TopicTraffic{}, map[[2]string]uint64{}, map[string]api.Counts{}
-	for _, t := range prev.Topics {
-		topics[t.Name] = t
-		for _, l := range t.Links {
-			links[[2]string{t.Name, l.To}] = l.Forwarded
-		}
-	}
-	for _, e := range prev.Endpoints {
-		endpoints[e.Name] = e.Counts
-	}
-	linked := map[string]float64{} // per target topic, the rate of events arriving over links within the cluster
-	for _, t := range now.Topics {
-		o := topics[t.Name]
-		out.Topics = append(out.Topics, topicRate{
-			Name: t.Name, Published: per(o.Published, t.Published), Arrived: per(o.Arrived, t.Arrived),
-			Failing: t.Failing, rates: counts(topicCounts(o), topicCounts(t)),
-		})
-		for _, l := range t.Links {
-			forwarded := per(links[[2]string{t.Name, l.To}], l.Forwarded)
-			out.Links = append(out.Links, linkRate{From: t.Name, To: l.To, Forwarded: forwarded})
-			if l.Remote == "" {
-				linked[l.To] += forwarded
-			}
-		}
-	}
-	for i, t := range out.Topics {
-		out.Topics[i].Arrived += linked[t.Name]
-	}
-	for _, e := range now.Endpoints {
-		out.Endpoints = append(out.Endpoints,
-			endpointRate{Name: e.Name, rates: counts(endpoints[e.Name], e.Counts), Dead: e.Dead})
-	}
-	routes := map[[2]int32]uint64{}
-	for _, r := range prev.Routes {
-		routes[[2]int32{r.MType, r.SubID}] = r.Messages
-	}
-	for _, r := range now.Routes {
-		out.Routes = append(out.Routes,
-			routeRate{MType: r.MType, SubID: r.SubID, Messages: per(routes[[2]int32{r.MType, r.SubID}], r.Messages)})
-	}
-	out.sort()
-	return out
-}
-
-func topicCounts(t api.TopicTraffic) api.Counts {
-	return api.Counts{Offered: t.Offered, Delivered: t.Delivered, Dropped: t.Dropped, Queued: t.Queued}
-}
-
-// sort orders each kind of row by rate, highest first, and then by backlog and failures.
-func (r *topRates) sort() {
-	slices.SortStableFunc(r.Topics, func(a, b topicRate) int {
-		return cmp.Or(cmp.Compare(b.Published+b.Arrived+b.Offered, a.Published+a.Arrived+a.Offered),
-			cmp.Compare(b.Queued, a.Queued), cmp.Compare(b.Failing, a.Failing))
-	})
-	slices.SortStableFunc(r.Links, func(a, b linkRate) int { return cmp.Compare(b.Forwarded, a.Forwarded) })
-	slices.SortStableFunc(r.Endpoints, func(a, b endpointRate) int {
-		return cmp.Or(cmp.Compare(b.Offered, a.Offered), cmp.Compare(b.Queued, a.Queued))
-	})
-	slices.SortStableFunc(r.Routes, func(a, b routeRate) int { return cmp.Compare(b.Messages, a.Messages) })
 }
 
 // cut keeps only the first rows of each kind.
@@ -335,17 +288,17 @@ func (r *topRates) write(to io.Writer) {
 	_ = w.Flush() // writes to memory, so it cannot fail
 	table(to, "\nPUBLISHED\tARRIVED\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\tFAILING\t  TOPIC", r.Topics,
 		func(t topicRate) string {
-			return console.Sprintf("%.1f\t%.1f\t%s%d\t  %s", t.Published, t.Arrived, t.cells(), t.Failing, script.QuoteTopic(t.Name))
+			return console.Sprintf("%s\t%s\t%s%d\t  %s", t.Published, t.Arrived, t.cells(), t.Failing, script.QuoteTopic(t.Name))
 		})
 	if r.Subjects != (subjectRate{}) {
 		table(to, "\nPUBLISHED\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\t  SUBJECTS", []subjectRate{r.Subjects},
 			func(s subjectRate) string {
-				return console.Sprintf("%.1f\t%s  all that name no topic", s.Published, s.cells())
+				return console.Sprintf("%s\t%s  all that name no topic", s.Published, s.cells())
 			})
 	}
 	writeBacklogs(to, r.Backlogs)
 	table(to, "\nFORWARDED\t  LINK", r.Links, func(l linkRate) string {
-		return console.Sprintf("%.1f\t  %s to %s", l.Forwarded, script.QuoteTopic(l.From), l.To)
+		return console.Sprintf("%s\t  %s to %s", l.Forwarded, script.QuoteTopic(l.From), l.To)
 	})
 	table(to, "\nOFFERED\tDELIVERED\tDROPPED\tQUEUED\t  ENDPOINT", r.Endpoints, func(e endpointRate) string {
 		dead := ""
@@ -356,9 +309,9 @@ func (r *topRates) write(to io.Writer) {
 	})
 	table(to, "\nMESSAGES\t  ROUTE", r.Routes, func(r routeRate) string {
 		if r.SubID == -1 {
-			return console.Sprintf("%.1f\t  type %d", r.Messages, r.MType)
+			return console.Sprintf("%s\t  type %d", r.Messages, r.MType)
 		}
-		return console.Sprintf("%.1f\t  type %d, sub id %d", r.Messages, r.MType, r.SubID)
+		return console.Sprintf("%s\t  type %d, sub id %d", r.Messages, r.MType, r.SubID)
 	})
 	if r.WithLegend {
 		fmt.Fprint(to, topLegend)
@@ -372,7 +325,7 @@ QUEUED: waiting now. FAILING: receivers with errors. More: floe top --help
 `
 
 func (r rates) cells() console.Verbatim {
-	return console.Verbatim(console.Sprintf("%.1f\t%.1f\t%.1f\t%d\t", r.Offered, r.Delivered, r.Dropped, r.Queued))
+	return console.Verbatim(console.Sprintf("%s\t%s\t%s\t%d\t", r.Offered, r.Delivered, r.Dropped, r.Queued))
 }
 
 // table writes a right-aligned table, or nothing if there are no rows.

@@ -47,7 +47,7 @@ func TestTopCountsEveryPublishAndNeverFalls(t *testing.T) {
 	if got.Published != 6 || got.Subjects != want || got.Topics[0].Delivered != 2 || got.Topics[0].Offered != 2 {
 		t.Errorf("after the subscriber has left: %+v", got)
 	}
-	rates := ratesOf(api.Top{}, got, 2*time.Second)
+	rates := ratesOf(api.Top{Nodes: got.Nodes}, got, 2*time.Second)
 	if text := rates.text(); !regexp.MustCompile(`2.0 +2.0 +2.0 +0.0 +0 +all that name no topic`).MatchString(text) {
 		t.Errorf("no row for subjects in\n%s", text)
 	}

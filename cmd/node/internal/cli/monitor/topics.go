@@ -13,7 +13,6 @@ import (
 	"floe/cluster/finding"
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
-	"floe/cmd/node/internal/metrics"
 	"floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
@@ -177,8 +176,8 @@ func (rows topicRows) addBacklogs(ctx context.Context, s *command.Session) error
 			row.Backlog = t.Queued
 		}
 	}
-	if waiting >= metrics.MaxTopics {
-		s.Warn("warning", fmt.Errorf("%d or more topics have a backlog, so some backlogs may be missing", metrics.MaxTopics))
+	if waiting >= api.TopLimit {
+		s.Warn("warning", fmt.Errorf("%d or more topics have a backlog, so some backlogs may be missing", api.TopLimit))
 	}
 	return nil
 }

@@ -34,6 +34,8 @@ type Method[Request, Reply any] struct {
 	Timeout time.Duration
 	// DownTimeout, if not 0, replaces Timeout for a node that gossip reports as down.
 	DownTimeout time.Duration
+	// OptionalRequest makes an empty body stand for the zero request. It is for a method whose request once was [None].
+	OptionalRequest bool
 	// Local, if not nil, serves this node's calls to itself, which saves the encoding.
 	Local func(context.Context, Request) Reply
 }
@@ -42,8 +44,10 @@ type Method[Request, Reply any] struct {
 func (m Method[Request, Reply]) Handle(p Peers, serve func(ctx context.Context, from string, r Request) (Reply, error)) {
 	p.Handle(m.Name, func(ctx context.Context, from string, body []byte) ([]byte, error) {
 		var r Request
-		if err := decode(body, &r); err != nil {
-			return nil, fmt.Errorf("decode the request of %s: %w", m.Name, err)
+		if len(body) > 0 || !m.OptionalRequest {
+			if err := decode(body, &r); err != nil {
+				return nil, fmt.Errorf("decode the request of %s: %w", m.Name, err)
+			}
 		}
 		reply, err := serve(ctx, from, r)
 		if err != nil {

@@ -1,0 +1,133 @@
+package delivery
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/topics"
+)
+
+// usagePeriod is the unit of time in which the hub tells recent events from earlier ones.
+const usagePeriod = 2 * time.Second
+
+// countPeriods advances h.period until ctx is done. Publishers read that number because it is cheaper than a clock.
+func (h *Hub) countPeriods(ctx context.Context) {
+	for wake.After(ctx, usagePeriod) {
+		h.period.Add(1)
+	}
+}
+
+// meter counts events, and knows how many of them are recent. The total is exact. The recent part may be off by the
+// events that are counted while a period begins.
+type meter struct {
+	total atomic.Uint64
+	// period is that of the last event, or 0 if there was none.
+	period atomic.Uint32
+	// start and previousStart are the low bits of the total at the start of that period, and of the one before.
+	start, previousStart atomic.Uint32
+}
+
+func (m *meter) add(events uint64, period uint32) {
+	if m.period.Load() < period {
+		m.begin(period)
+	}
+	m.total.Add(events)
+}
+
+func (m *meter) begin(period uint32) {
+	last := m.period.Load()
+	if last >= period || !m.period.CompareAndSwap(last, period) {
+		return
+	}
+
+	total := uint32(m.total.Load())
+	previous := m.start.Swap(total)
+	if last != period-1 {
+		previous = total
+	}
+	m.previousStart.Store(previous)
+}
+
+// recent returns the number of events in the given period and the one before.
+func (m *meter) recent(period uint32) uint64 {
+	var since uint32
+	switch last := m.period.Load(); {
+	case last >= period:
+		since = m.previousStart.Load()
+	case last == period-1:
+		since = m.start.Load()
+	default:
+		return 0
+	}
+	return uint64(uint32(m.total.Load()) - since)
+}
+
+// Usage says how busy a topic is on this node.
+type Usage struct {
+	ID   topics.ID
+	Name string
+	// Incoming is the sum of Published and Arrived in [TopicStats].
+	Incoming uint64
+	// Recent counts the events of the last 2 to 4 s, including those over links within the cluster.
+	Recent uint64
+	// Idle is roughly the time since the last event. For a topic without one, it is the time since the hub's start.
+	Idle time.Duration
+	// Counts is the sum over the topic's current and former receivers.
+	Counts Counts
+}
+
+// EachUsage visits the topics of [Hub.Stats] in any order, and returns its Total and Incoming. It is much faster, because
+// it lists nothing. visit must not keep its argument or call the hub.
+func (h *Hub) EachUsage(visit func(*Usage)) (total Counts, incoming uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	period := h.period.Load()
+	linked := h.recentOverLinks(period)
+	total, incoming = h.gone, h.goneIncoming
+
+	var u Usage
+	h.topics.Range(func(_, handle any) bool {
+		t := handle.(*Topic)
+		u = Usage{ID: t.id, Name: t.name, Incoming: t.published.total.Load() + t.arrived.total.Load()}
+		u.Recent = t.published.recent(period) + t.arrived.recent(period) + linked[t.id]
+		if last := max(t.published.period.Load(), t.arrived.period.Load()); u.Recent == 0 && last < period {
+			u.Idle = time.Duration(period-last) * usagePeriod
+		}
+		for _, r := range t.receivers {
+			u.Counts.add(r.currentCounts())
+		}
+		total.add(u.Counts)
+		incoming += u.Incoming
+
+		if t.gone != nil { // h.gone includes it
+			u.Counts.add(*t.gone)
+		}
+		visit(&u)
+		return true
+	})
+	return total, incoming
+}
+
+// recentOverLinks counts the recent events that have crossed links within the cluster, by target. h.mu must be held.
+func (h *Hub) recentOverLinks(period uint32) map[topics.ID]uint64 {
+	graph, linked := h.cluster.View().Graph, map[topics.ID]uint64{}
+	for id, handles := range h.removals.handles {
+		for _, t := range handles {
+			if len(t.passed) == 0 || t.published.recent(period) == 0 {
+				continue
+			}
+			source := graph.ByID(id)
+			if source == nil {
+				continue
+			}
+			for _, l := range source.Links {
+				if passed := t.passed[l.Serial]; passed != nil && l.Remote == nil {
+					linked[l.To] += passed.recent(period)
+				}
+			}
+		}
+	}
+	return linked
+}

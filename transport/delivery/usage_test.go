@@ -1,0 +1,66 @@
+package delivery
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"floe/scripts/floetest/virtual"
+	"floe/transport/delivery/internal/spool/crashfs"
+)
+
+func TestMeterCountsTheEventsOfTwoPeriodsAsRecent(t *testing.T) {
+	var m meter
+	m.total.Store(1<<32 - 2) // the low bits wrap
+	for _, step := range []struct {
+		period      uint32
+		add, recent uint64
+	}{
+		{period: 1, add: 1, recent: 1<<32 - 1},
+		{period: 5, add: 3, recent: 3},
+		{period: 5, add: 1, recent: 4},
+		{period: 6, recent: 4},
+		{period: 6, add: 10, recent: 14},
+		{period: 5, add: 1, recent: 15}, // a publisher that read the period just before it changed
+		{period: 7, recent: 11},
+		{period: 8, recent: 0},
+		{period: 8, add: 2, recent: 2},
+	} {
+		if step.add > 0 {
+			m.add(step.add, step.period)
+		}
+		if got := m.recent(step.period); got != step.recent {
+			t.Errorf("%+v: got %d", step, got)
+		}
+	}
+}
+
+func TestEachUsageAgreesWithStatsAndAgesTheEvents(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := newGroup()
+		g.create("a")
+		g.subscribe("a", "gone")
+		g.subscribe("a", "stays")
+		run := startOn(t, g, syncedConfig(t), crashfs.New())
+		run.publish("a", 0, 10, 8)
+		g.unsubscribe("a", "gone")
+		run.sweep()
+
+		stats := run.Stats()
+		want := Usage{ID: stats.Topics[0].ID, Name: "a", Incoming: 10, Recent: 10, Counts: stats.Total}
+		check := func() {
+			t.Helper()
+			var got []Usage
+			total, incoming := run.EachUsage(func(u *Usage) { got = append(got, *u) })
+			if diff := cmp.Diff([]Usage{want}, got); diff != "" || total != stats.Total || incoming != 10 {
+				t.Errorf("total %+v, incoming %d: %s", total, incoming, diff)
+			}
+		}
+		check()
+
+		run.period.Add(5)
+		want.Recent, want.Idle = 0, 10*time.Second
+		check()
+	})
+}

@@ -1,0 +1,370 @@
+package top_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"floe/fsm"
+	"floe/scripts/floetest/apitest"
+	"floe/scripts/floetest/virtual"
+	"floe/topics"
+	"floe/topics/access"
+	"floe/transport/delivery"
+	"floe/transport/http/api"
+	"floe/transport/http/top"
+	"floe/transport/native"
+)
+
+// stalled is an Opener and a Sender that never takes an event.
+type stalled struct{}
+
+func (stalled) Subscriber(*delivery.Receiver, *topics.Topic, *topics.Subscription) delivery.Sender {
+	return stalled{}
+}
+func (stalled) Link(*delivery.Receiver, *topics.Topic, *topics.Link) delivery.Sender {
+	return stalled{}
+}
+func (stalled) HandoverNote(string) []byte { return nil }
+func (stalled) Ready(*delivery.Burst)      {}
+func (stalled) Urge()                      {}
+func (stalled) Close()                     {}
+
+type node struct {
+	hub     *delivery.Hub
+	streams *native.Native
+	old     bool // it ignores queries, as v0.14.0 does
+	answers int  // if positive, it responds only so many times
+	asked   int
+}
+
+// cluster implements top.Nodes. Its nodes share one state, and pass no events to each other.
+type cluster struct {
+	*apitest.Group
+	t     testing.TB
+	nodes map[string]*node
+}
+
+// newCluster has the topics t0, t1 and so on.
+func newCluster(t testing.TB, count int, ids ...string) *cluster {
+	c := &cluster{Group: apitest.NewGroup(), t: t, nodes: map[string]*node{}}
+	for _, name := range numbered(count) {
+		c.Must(fsm.CreateTopic{Name: name})
+	}
+	for _, id := range ids {
+		hub := delivery.New(delivery.Config{Cluster: c.Group, Opener: stalled{}})
+		n := &node{hub: hub, streams: native.New(native.Config{Cluster: c.Group, Hub: hub})}
+		hub.Tap(n.streams)
+		c.nodes[id] = n
+
+		stopped := make(chan error)
+		go func() { stopped <- hub.Run(t.Context()) }()
+		t.Cleanup(func() { <-stopped })
+	}
+	return c
+}
+
+func numbered(count int) (names []string) {
+	for i := range count {
+		names = append(names, fmt.Sprint("t", i))
+	}
+	return names
+}
+
+func (c *cluster) IDs() []string { return slices.Collect(maps.Keys(c.nodes)) }
+
+func (c *cluster) Reports(_ context.Context, queries map[string]top.Query) map[string]top.Report {
+	reports := map[string]top.Report{}
+	for id, q := range queries {
+		n := c.nodes[id]
+		n.asked++
+		if n.answers > 0 && n.asked > n.answers {
+			continue
+		}
+		if n.old {
+			q = top.Query{}
+		}
+		r := top.Source{View: c.View(), Hub: n.hub, Streams: n.streams}.Report(q)
+		if n.old {
+			r.FollowsQuery, r.Truncated = false, false
+			for i := range r.Topics {
+				r.Topics[i].MoreLinks = false
+			}
+		}
+		reports[id] = r
+	}
+	return reports
+}
+
+func (c *cluster) publish(node string, events int, names ...string) {
+	for _, name := range names {
+		for range events {
+			if err := c.nodes[node].streams.Publish(c.t.Context(), name, native.Message{}); err != nil {
+				c.t.Fatal(err)
+			}
+		}
+	}
+}
+
+// subscribe adds a connection-scoped subscriber that reads nothing.
+func (c *cluster) subscribe(node string, names ...string) *native.Subscriber {
+	s, err := c.nodes[node].streams.Subscribe(c.t.Context(), names)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(s.Close)
+	return s
+}
+
+// top returns the response, and its topics by name.
+func (c *cluster) top(p *access.Permissions, named ...string) (api.Top, map[string]api.TopicTraffic) {
+	out, byName := top.Collect(c.t.Context(), c, p, named), map[string]api.TopicTraffic{}
+	for _, t := range out.Topics {
+		byName[t.Name] = t
+	}
+	return out, byName
+}
+
+func check(t *testing.T, what string, got, want any) {
+	t.Helper()
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("%s (-want +got):\n%s", what, diff)
+	}
+}
+
+const (
+	many  = 2500
+	pause = 11 * time.Second
+)
+
+func TestIdleTopicsWithLargeTotalsDoNotPushOutABusyOne(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := newCluster(t, many, "n1")
+		c.Must(fsm.CreateTopic{Name: "slow"}, fsm.CreateTopic{Name: "busy"}, fsm.CreateTopic{Name: "target"}, fsm.Link{From: "busy", To: "target"})
+		c.publish("n1", 5, numbered(many)...)
+		time.Sleep(pause)
+		c.publish("n1", 1, "slow")
+		time.Sleep(pause)
+		c.publish("n1", 2, "busy")
+
+		out, got := c.top(nil)
+		check(t, "busy", got["busy"], api.TopicTraffic{Name: "busy", Published: 2, Recent: 2, Links: []api.LinkTraffic{{To: "target", Forwarded: 2}}})
+		check(t, "its target", got["target"], api.TopicTraffic{Name: "target", Recent: 2})
+		check(t, "the one that was used last", got["slow"], api.TopicTraffic{Name: "slow", Published: 1})
+		check(t, "listed", len(got), api.TopLimit)
+		check(t, "truncated", out.Truncated, true)
+		check(t, "published", out.Published, uint64(5*many+3))
+		for _, name := range numbered(api.TopLimit - 3) {
+			check(t, "among equals, the older topic "+name, got[name].Published, uint64(5))
+		}
+	})
+}
+
+func TestMoreBusyTopicsThanTheLimitAreRankedByTheirRecentEvents(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := newCluster(t, many, "n1")
+		names := numbered(many)
+		busiest := names[many-api.TopLimit:]
+		c.publish("n1", 1, slices.Concat(names, busiest)...)
+		_, got := c.top(nil)
+		check(t, "listed", slices.Sorted(maps.Keys(got)), slices.Sorted(slices.Values(busiest)))
+	})
+}
+
+func TestTheListIsCompleteUpToTheLimit(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := newCluster(t, api.TopLimit+1, "n1", "n2")
+		names := numbered(api.TopLimit + 1)
+		c.publish("n1", 1, names[1:]...)
+		c.publish("n2", 1, names[0])
+		out, got := c.top(nil)
+		check(t, "listed", len(got), len(names))
+		check(t, "truncated", out.Truncated, false)
+		check(t, "requests", c.nodes["n1"].asked, 1)
+	})
+}
+
+func TestNamedTopicsAndBacklogsAreListedBesideTheBusiest(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := newCluster(t, many, "n1")
+		for _, name := range []string{"named", "unused", "ice", "stream", "quiet"} {
+			c.Must(fsm.CreateTopic{Name: name})
+		}
+		c.Must(apitest.SubscribeOp("ice", "s", ""))
+		c.subscribe("n1", "stream")
+		c.publish("n1", 1, "named", "ice", "stream", "quiet")
+		time.Sleep(pause)
+		c.publish("n1", 1, numbered(many)...)
+
+		_, got := c.top(nil, "named", "unused", "missing", "t0", "named")
+		check(t, "listed", len(got), api.TopLimit+4)
+		for _, want := range []api.TopicTraffic{
+			{Name: "named", Published: 1}, {Name: "unused"}, {Name: "t0", Published: 1, Recent: 1},
+			{Name: "ice", Published: 1, Offered: 1, Queued: 1}, {Name: "stream", Published: 1, Offered: 1, Queued: 1},
+		} {
+			check(t, want.Name, got[want.Name], want)
+		}
+	})
+}
+
+func TestOnlyTheLargestBacklogsAreListed(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := newCluster(t, many, "n1")
+		names := numbered(many)
+		for _, name := range names {
+			c.Must(apitest.SubscribeOp(name, "s", ""))
+		}
+		c.publish("n1", 5, names[many-1])
+		time.Sleep(pause)
+		c.publish("n1", 1, names[:many-1]...)
+		out, got := c.top(nil)
+		check(t, "listed", len(got), 2*api.TopLimit)
+		check(t, "the largest", got[names[many-1]].Queued, uint64(5))
+		check(t, "total", out.Events.Queued, uint64(many+4))
+	})
+}
+
+// The sum must not jump when a node begins or ceases to rank a topic among its own busiest.
+func TestATopicHasTheCountersOfNodesThatDoNotListIt(t *testing.T) {
+	for name, row := range map[string]struct {
+		old     bool
+		answers int
+		want    api.TopicTraffic
+	}{
+		"current":         {want: api.TopicTraffic{Name: "z", Published: 10, Recent: 3}},
+		"v0.14.0":         {old: true, want: api.TopicTraffic{Name: "z", Published: 3, Recent: 3, Partial: true}},
+		"stops answering": {answers: 1, want: api.TopicTraffic{Name: "z", Published: 3, Recent: 3, Partial: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				c := newCluster(t, many, "n1", "n2")
+				c.nodes["n2"].old, c.nodes["n2"].answers = row.old, row.answers
+				c.Must(fsm.CreateTopic{Name: "z"})
+				c.publish("n2", 7, "z")
+				time.Sleep(pause)
+				c.publish("n2", 1, numbered(many)...)
+				c.publish("n1", 3, "z")
+
+				out, got := c.top(nil)
+				check(t, "z", got["z"], row.want)
+				check(t, "t0", got["t0"], api.TopicTraffic{Name: "t0", Published: 1, Recent: 1})
+				check(t, "listed", len(got), api.TopLimit)
+				check(t, "truncated", out.Truncated, true)
+				check(t, "requests to the complete node", c.nodes["n1"].asked, 1)
+			})
+		})
+	}
+}
+
+func TestALinkIsListedOnlyWithTheCountersOfAllNodes(t *testing.T) {
+	const links = api.TopLimit - 2
+	for _, order := range [][]string{{"n1", "n2"}, {"n2", "n1"}} {
+		virtual.Test(t, func(t *testing.T) {
+			c := newCluster(t, links, order...)
+			c.Must(fsm.CreateTopic{Name: "wide"}, fsm.CreateTopic{Name: "next"})
+			for _, name := range numbered(links) {
+				c.Must(fsm.Link{From: "wide", To: name})
+			}
+			for _, name := range numbered(3) {
+				c.Must(fsm.Link{From: "next", To: name})
+			}
+			c.publish(order[0], 2, "wide")
+			c.publish(order[0], 1, "next")
+			c.publish(order[1], 1, "next")
+
+			want := []api.LinkTraffic{{To: "t0", Forwarded: 2}, {To: "t1", Forwarded: 2}, {To: "t2", Forwarded: 2}}
+			_, got := c.top(nil)
+			check(t, "cut links", got["next"].Links, want[:2])
+			check(t, "more", []bool{got["wide"].MoreLinks, got["next"].MoreLinks}, []bool{false, true})
+
+			_, got = c.top(nil, "next")
+			check(t, "links of a named topic", got["next"].Links, want)
+			check(t, "more of a named topic", got["next"].MoreLinks, false)
+
+			c.nodes[order[0]].old = true
+			_, got = c.top(nil)
+			check(t, "links beside v0.14.0", got["next"].Links, want[:2])
+		})
+	}
+}
+
+func TestAGrantSeesOnlyItsTopicsAndLinks(t *testing.T) {
+	for _, old := range []bool{false, true} {
+		virtual.Test(t, func(t *testing.T) {
+			c := newCluster(t, 1, "n1")
+			c.nodes["n1"].old = old
+			c.Must(fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "west/local"}, fsm.Link{From: "a", To: "a"},
+				fsm.Link{From: "a", To: "t0"}, fsm.Link{From: "a", To: "west/local"})
+			for _, name := range []string{"west", "east"} {
+				peer := fsm.Peer{Name: name, ID: name + "-id", Addresses: []string{name + ":7400"}}
+				target := topics.Remote{Identity: topics.Identity{Name: "topic.x", Category: name}, Cluster: peer.ID, Topic: 7}
+				c.Must(fsm.SetCluster{Cluster: peer}, fsm.Link{From: "a", Remote: &target})
+			}
+			c.subscribe("n1", "a")
+			c.subscribe("n1", "t0")
+			c.publish("n1", 1, "a", "t0")
+
+			got, _ := c.top(access.Grant{Who: "token:a", Subscribe: []string{"a", "west/>"}}.Permissions(), "t0")
+			check(t, "response", got, api.Top{Nodes: []string{"n1"}, Missing: []string{}, Endpoints: []api.EndpointTraffic{}, Routes: []api.RouteTraffic{},
+				Published: 1, Events: api.Counts{Offered: 4, Queued: 4},
+				Topics: []api.TopicTraffic{{Name: "a", Published: 1, Offered: 4, Queued: 4, Recent: 2,
+					Links: []api.LinkTraffic{{To: "a", Forwarded: 1}, {To: "west/x", Remote: "floe west", Forwarded: 1}}}}})
+		})
+	}
+}
+
+func TestHiddenTopicsDoNotPushOutThoseOfAGrant(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := newCluster(t, many, "n1")
+		c.Must(fsm.CreateTopic{Name: "a"})
+		c.publish("n1", 2, numbered(many)...)
+		c.publish("n1", 1, "a")
+		out, _ := c.top(access.Grant{Who: "token:a", Subscribe: []string{"a"}}.Permissions())
+		check(t, "topics", out.Topics, []api.TopicTraffic{{Name: "a", Published: 1, Recent: 1}})
+		check(t, "truncated", out.Truncated, false)
+	})
+}
+
+// delivered is a node's Streams that have each got one event of every topic, and of a subject, from other nodes.
+type delivered struct{ topics int }
+
+func (d delivered) EachTopic(visit func(topics.ID, *delivery.Counts)) {
+	for range 2 {
+		for id := range d.topics + 1 {
+			visit(topics.ID(id), &delivery.Counts{Offered: 1, Delivered: 1})
+		}
+	}
+}
+
+func TestAReportHasTopicsWhoseEventsCameFromOtherNodes(t *testing.T) {
+	for _, count := range []int{2, api.TopLimit, api.TopLimit + 1, many} {
+		virtual.Test(t, func(t *testing.T) {
+			c := newCluster(t, count, "n1")
+			c.publish("n1", 1, "t0")
+			r := top.Source{View: c.View(), Hub: c.nodes["n1"].hub, Streams: delivered{count}}.Report(top.Query{})
+			check(t, "listed", len(r.Topics), min(count, api.TopLimit))
+			check(t, "truncated", r.Truncated, count > api.TopLimit)
+			check(t, "second", r.Topics[1].TopicTraffic, api.TopicTraffic{Name: "t1", Offered: 2, Delivered: 2})
+			check(t, "subjects", r.Subjects.Counts, api.Counts{Offered: 2, Delivered: 2})
+		})
+	}
+}
+
+// BenchmarkCollect measures a response with 99,000 used topics. The web UI requests one every 2 s.
+func BenchmarkCollect(b *testing.B) {
+	const used = 99_000
+	c := newCluster(b, used, "n1")
+	c.publish("n1", 1, numbered(used)...)
+	b.ReportAllocs()
+	for b.Loop() {
+		if _, err := json.Marshal(top.Collect(b.Context(), c, nil, []string{"t5"})); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
