@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"floe/cluster/logstore"
 	"floe/cmd/node/internal/server/credentials"
 	"floe/transport/certs"
 	"floe/transport/federation"
@@ -74,7 +75,21 @@ func (n *Node) openTLS() error {
 	if id := n.tls.Name().Node; o.ID != "" && o.ID != id {
 		return usagef("--id is %s, and %s is for node %s", o.ID, files.Cert, id)
 	}
+	if err := n.checkCertifiedID(); err != nil {
+		return err
+	}
 	return n.openIceTLS()
+}
+
+// checkCertifiedID refuses a certificate for another node than the one whose data this is, as when a node with a
+// generated id gets its first certificate.
+func (n *Node) checkCertifiedID() error {
+	stored, err := logstore.ReadIdentity(n.options.DataDir)
+	if err != nil || stored.State == logstore.New || stored.NodeID == n.nodeID() {
+		return nil // the cluster reports a damaged directory
+	}
+	return fmt.Errorf("%s is for node %s, but the data directory %s belongs to node %s; issue a certificate with `floe cert node --id %[4]s`",
+		n.options.TLS.Cert, n.nodeID(), n.options.DataDir, stored.NodeID)
 }
 
 // openIceTLS reads the certificate files of Ice, which may be the node's.

@@ -90,7 +90,11 @@ func runConfigCheck(ctx context.Context, s *command.Session, c *command.Call) er
 	}
 	report := configReport{Properties: plan.Entries, Needed: []string{}, Warnings: ignoredKeyWarnings(c.Flags)}
 	for _, l := range planLaunches(c, plan) {
-		err := errors.Join(l.configure(s.Process), l.Config.CheckIceCertificates(), l.CheckData(ctx))
+		err := errors.Join(l.configure(s.Process), l.Config.CheckIceCertificates())
+		if err == nil {
+			err = l.Config.CheckFiles()
+		}
+		err = errors.Join(err, l.CheckData(ctx))
 		report.Needed = append(report.Needed, errorLines(err)...)
 		report.Undeliverable = append(report.Undeliverable, l.Undeliverable...)
 	}
