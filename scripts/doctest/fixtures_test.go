@@ -164,8 +164,8 @@ floe start --id east --bind 10.1.0.1 --data east
 	"docs/use/graph-scripts.md": {
 		first: "floe start\n",
 		before: map[string]string{
-			"floe export config":     "floe links alarms | grep -x 'alarms to north with cost 4'",
-			"floe history --topic A": "floe create A B\nfloe link A B 5\nexport INDEX=$(floe history --limit 1 | cut -d' ' -f1)\nfloe destroy B",
+			"floe history --topic A": "floe apply --prune config\nfloe links alarms | grep -x 'alarms to north with cost 4'\n" +
+				"floe create A B\nfloe link A B 5\nexport INDEX=$(floe history --limit 1 | cut -d' ' -f1)\nfloe destroy B",
 		},
 		replace: []string{"--to 19", "--to $INDEX", "--from 19", "--from $INDEX", "from=19'", "from='$INDEX"},
 	},

@@ -38,7 +38,7 @@ type Word struct {
 }
 
 func (w Word) beginsCommand() bool {
-	return !w.Quoted && slices.Contains([]string{"create", "link", "clusters", "policy", "group", "access", "routes"}, w.Text)
+	return !w.Quoted && slices.Contains([]string{"create", "link", "clusters", "policy", "group", "access", "routes", "keep"}, w.Text)
 }
 
 // Command is one command of a script.

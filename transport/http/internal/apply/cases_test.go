@@ -51,7 +51,7 @@ func TestDiffHasExactlyTheChangesAndWarningsOfItsFiles(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"link B A": "link exists", "policy set a..b --durable": "line 1", "access grant ?": "line 1",
-		"clusters add '' h": "expected clusters add", "link A B 1\nlink A B 2": `on line 1"`, "destroy A": `access and routes"`,
+		"clusters add '' h": "expected clusters add", "link A B 1\nlink A B 2": `on line 1"`, "destroy A": `access, routes and keep"`,
 	} {
 		w.refuses(t, apitest.Files("f", text), want)
 	}

@@ -24,7 +24,8 @@ func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 		"groups.txt", "group none\n", "routes.txt", routeToB, "meids.txt", twoMEIDs, "clusters.txt", "clusters add east h1:1,h2:7400\n",
 		"policies.txt", `policy set "a;\"b.>" --durable`+"\n",
 		"rmr.txt", "routes relay off\nroutes listeners none\n",
-		"access.txt", "access default allow\naccess grant 10.0.0.1/32 --subscribe A\naccess grant token:ci --publish \"a.*\" --publish b\n",
+		"access.txt", "access default allow\naccess grant 10.0.0.1/32 --subscribe A\naccess grant token:ci --publish \"a.*\" --publish b\n"+
+			"keep tokens --except ci\n",
 		"slice.txt", "slice none\n")
 	configured(t).wantExport(t, want.Files)
 	w := newFixture(t)
@@ -249,6 +250,7 @@ func TestApplyWarnsOfCommentsThatBecomeTopics(t *testing.T) {
 func FuzzCheckFiles(f *testing.F) {
 	for _, seed := range []string{"create A; link A e/B 1", "clusters add e h; policy set a --durable", routeOut,
 		"routes relay on; routes relay off --mtype RIC_ALARM --mtype 1; routes listeners add h [::1]:2; routes listeners none",
+		"keep costs a.* b; keep tokens --except a",
 		"access grant anonymous --publish a; access default deny", "floe-undo 1 id\nAYADgaFuoUE=\nend\n"} {
 		f.Add(seed)
 	}

@@ -91,7 +91,7 @@ func (g *graphPlan) topic(name string) {
 func (g *graphPlan) link(req api.NewLink) error {
 	oldIce := g.existingThroughIce(req)
 	throughIce := req.At != "" || oldIce != nil
-	if req.Cluster == g.view.Graph.Instance() && !throughIce {
+	if !throughIce && g.isLocal(req) {
 		req.Cluster = ""
 	}
 	for _, name := range localTopics(req) {
@@ -103,11 +103,20 @@ func (g *graphPlan) link(req api.NewLink) error {
 		}
 		g.topic(name)
 	}
-	if throughIce {
-		return g.iceLink(req, oldIce)
+
+	old := oldIce
+	if !throughIce {
+		old = g.existing(req)
 	}
+	if old != nil && g.desired.keepsCosts(req.From) {
+		req.Cost = old.Cost
+	}
+	if throughIce {
+		return g.iceLink(req, old)
+	}
+
 	change := api.Change{Op: "link", From: req.From, To: shownAs(req), Cost: req.Cost}
-	op, old := fsm.Link{From: req.From, Cost: req.Cost}, g.existing(req)
+	op := fsm.Link{From: req.From, Cost: req.Cost}
 	if old != nil {
 		g.kept[old.Serial] = true
 		op.Replace, op.Remote = true, cmp.Or(g.recreated[old.Serial], old.Remote)
@@ -131,6 +140,21 @@ func (g *graphPlan) link(req api.NewLink) error {
 	}
 	g.step(change, op)
 	return err
+}
+
+// isLocal reports whether the link's target is a topic of this cluster, although it has a prefix. Another cluster may be
+// registered under this one's instance name. The prefix then means that cluster, unless the link exists and is local.
+func (g *graphPlan) isLocal(req api.NewLink) bool {
+	if req.Cluster != g.view.Graph.Instance() {
+		return false
+	}
+	return !g.isRegistered(req.Cluster) || g.existing(api.NewLink{From: req.From, To: req.To}) != nil
+}
+
+// isRegistered reports whether a cluster has that name, or gets it from the files.
+func (g *graphPlan) isRegistered(cluster string) bool {
+	_, registered := g.view.Cluster(cluster)
+	return registered || g.peers[cluster].ID != ""
 }
 
 // existingThroughIce returns the remote link that req would replace, if either of them has an address.
@@ -174,8 +198,7 @@ func (g *graphPlan) iceTarget(req api.NewLink, old *topics.Link) (*topics.Remote
 	if req.At != "" {
 		return linktarget.Ice(req)
 	}
-	_, registered := g.view.Cluster(req.Cluster)
-	if !registered && g.peers[req.Cluster].ID == "" {
+	if !g.isRegistered(req.Cluster) {
 		return old.Remote, nil
 	}
 	target, err := g.remote(req.Cluster, req.To)
@@ -257,10 +280,7 @@ func (g *graphPlan) warnOfUnlisted() {
 		return
 	}
 	first := g.unlisted[0]
-	links := fmt.Sprintf("the link from %q to %q", first.From, first.To)
-	if more := len(g.unlisted) - 1; more > 0 {
-		links += fmt.Sprintf(" and %d more", more)
-	}
+	links := fmt.Sprintf("the link from %q to %q%s", first.From, first.To, andMore(len(g.unlisted)-1))
 	g.warn("not in the files, but kept: %s; --prune removes no link to another Ice server, so use floe unlink", links)
 }
 

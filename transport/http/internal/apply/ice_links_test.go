@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/scripts/floetest/apitest"
+	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/apply"
 )
@@ -185,4 +186,31 @@ func TestCheckRequiresTheTopicOfAClusterButNotThatOfAnAddress(t *testing.T) {
 	if diff := cmp.Diff([]string{"west/X", "B"}, summary.Required); diff != "" {
 		t.Errorf("required topics (-want +got):\n%s", diff)
 	}
+}
+
+// Linked IceStorms often all have the default instance name, and a link is converted by registering that name.
+func TestLinkToAClusterWithOurInstanceNameSurvivesItsExport(t *testing.T) {
+	newCluster := func() *fixture {
+		return newFixture(t, func(c *floehttp.Config) { c.Clusters = &contactCounter{Clusters: apitest.RemoteCluster{}} })
+	}
+	w := newCluster()
+	w.ApplyFiles(t, apitest.Files("g", "create A B; link A IceStorm/A 5 --at @one; link A IceStorm/B 1"))
+	w.ApplyFiles(t, apitest.Files("g", "clusters add IceStorm h:1; link A IceStorm/A 5"))
+	export := w.export(t)
+	if want := "create A\ncreate B\nlink A B 1\nlink A IceStorm/A 5\n"; export[0].Text != want {
+		t.Fatalf("the graph is %q, want %q", export[0].Text, want)
+	}
+
+	for name, files := range map[string]api.ApplyFiles{
+		"the export":                      {Files: export},
+		"a local link with its full name": apitest.Files("g", "link A IceStorm/A 5; link A IceStorm/B 1; create B"),
+	} {
+		if got := w.ApplyFiles(t, apitest.Checking(apitest.Pruning(files))); got.Plan != "none" {
+			t.Errorf("%s would make the changes %+v", name, got.Changes)
+		}
+	}
+
+	rebuilt := newCluster()
+	rebuilt.ApplyFiles(t, api.ApplyFiles{Files: export})
+	rebuilt.wantExport(t, export)
 }

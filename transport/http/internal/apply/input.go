@@ -17,6 +17,7 @@ type desired struct {
 	desiredSettings
 	desiredGroups
 	desiredSlice
+	desiredKeeps
 	// hasGraph is true if the files describe the graph, so that it can be pruned.
 	hasGraph   bool
 	scripts    []*inputFile
@@ -162,11 +163,13 @@ func (d *desired) add(at place, c script.Command) (err error) {
 		err = d.addAccess(at, words[1:])
 	case "routes":
 		err = d.addRoutesCommand(at, words[1:])
+	case "keep":
+		err = d.addKeep(words[1:])
 	case "slice":
 		err = d.addSliceCommand(at, words[1:])
 	default:
 		err = fmt.Errorf("%.100q is not allowed in a graph script, which holds create and link commands, "+
-			"or clusters, policy, group, slice, access and routes%s", words[0], commentHint(words[0]))
+			"or clusters, policy, group, slice, access, routes and keep%s", words[0], commentHint(words[0]))
 	}
 	if err != nil {
 		return lineError(at.line, err.Error())

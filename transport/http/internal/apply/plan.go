@@ -106,13 +106,23 @@ func (p *applyPlan) inPruneScope(kind, topic string) bool {
 	if !p.req.Prune || len(p.req.Only) > 0 && !slices.Contains(p.req.Only, kind) {
 		return false
 	}
-	if len(p.req.Match) > 0 {
-		name, inGraph := subject.Append(nil, topic), slices.Contains(matchedKinds, kind)
-		if !inGraph || !slices.ContainsFunc(p.req.Match, func(pattern string) bool { return subject.Matches(pattern, name) }) {
-			return false
-		}
+	return len(p.req.Match) == 0 || slices.Contains(matchedKinds, kind) && matchesAny(p.req.Match, topic)
+}
+
+func matchesAny(patterns []string, topic string) bool {
+	if len(patterns) == 0 {
+		return false
 	}
-	return true
+	name := subject.Append(nil, topic)
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return subject.Matches(pattern, name) })
+}
+
+// andMore returns the end of a list of which only the first item is shown.
+func andMore(count int) string {
+	if count == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" and %d more", count)
 }
 
 // removes reports whether the described plan takes anything away.
@@ -128,7 +138,7 @@ func (p *applyPlan) compare(d *desired, routeOptions func(*fsm.View) routing.Opt
 		p.isUndo = true
 		return p.undo(d.undo)
 	}
-	first, last, err := p.settings(&d.desiredSettings)
+	first, last, err := p.settings(d)
 	if err != nil {
 		return err
 	}

@@ -162,7 +162,7 @@ func setOnce(flags *pflag.FlagSet, f *pflag.Flag, text string) error {
 }
 
 // settings plans the changes of clusters, policies, grants and RMR settings. last must follow the changes of the graph.
-func (p *applyPlan) settings(d *desiredSettings) (first, last []fsm.Op, err error) {
+func (p *applyPlan) settings(d *desired) (first, last []fsm.Op, err error) {
 	if d.clusters == nil && d.policies == nil && d.grants == nil && d.relay == nil && d.listeners == nil {
 		return nil, nil, nil
 	}
@@ -221,7 +221,7 @@ func (p *applyPlan) policies(desired map[string]setting[fsm.Policy]) (ops []fsm.
 	return ops
 }
 
-func (p *applyPlan) grants(d *desiredSettings) ([]fsm.Op, error) {
+func (p *applyPlan) grants(d *desired) ([]fsm.Op, error) {
 	if d.grants == nil {
 		return nil, nil
 	}
@@ -237,11 +237,20 @@ func (p *applyPlan) grants(d *desiredSettings) ([]fsm.Op, error) {
 			op.Set = append(op.Set, d.grants[who].value)
 		}
 	}
+
+	var kept []string
 	for _, old := range p.all.Grants.Grants() {
-		if _, named := d.grants[old.Who]; !named && p.prunes(kindGrants, "") {
+		_, named := d.grants[old.Who]
+		switch {
+		case named || !p.inPruneScope(kindGrants, ""):
+		case d.keepsGrant(p.all, old.Who):
+			kept = append(kept, old.Who)
+		case p.prunes(kindGrants, ""):
 			op.Drop = append(op.Drop, old.Who)
 		}
 	}
+	p.warnOfKeptGrants(kept)
+
 	if len(op.Set)+len(op.Drop) == 0 && op.Default == "" {
 		return nil, nil
 	}

@@ -28,7 +28,8 @@ func applyCommand() *command.Spec {
 same command finishes the job. A directory stands for its *.txt and *.rt files.
 
 A script has create, link, clusters add, policy set, group add, access grant, access
-default, routes relay, routes listeners add and slice load commands. A file that begins
+default, routes relay, routes listeners add and slice load commands. keep costs and keep
+tokens leave the costs of links and the grants of tokens to others. A file that begins
 with newrt, updatert or meid_map is a route file, and newrt replaces all loaded routes.
 Otherwise only --prune removes what the files do not name, and only of the kinds that
 they contain.

@@ -22,7 +22,7 @@ var (
 	graphCommand = regexp.MustCompile(commandStart + `(?:create|link)[ \t]+[^\s=]`)
 	// otherCommand matches the start of any other command, or of a route table.
 	otherCommand = regexp.MustCompile(commandStart + `(clusters[ \t]+(add|none)\b|policy[ \t]+(set|none)\b|` +
-		`group[ \t]+(add|none)\b|access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
+		`group[ \t]+(add|none)\b|access[ \t]+(grant|default)\b|keep[ \t]+(costs|tokens)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
 	// rmrCommand matches the start of a command that sets the relay or RMR listeners.
 	rmrCommand = regexp.MustCompile(commandStart + `routes[ \t]+(relay[ \t]+(on|off)|listeners[ \t]+(add|none))\b`)
 	nameWord   = regexp.MustCompile(`[^\s"'\\/;,]+`)

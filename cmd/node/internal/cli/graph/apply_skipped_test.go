@@ -18,6 +18,7 @@ func TestOnlySkippedFilesWithCommandsPreventPruning(t *testing.T) {
 		{"teams/eu/shop.txt", "create orders", true},
 		{"shop", "\ufeffcreate orders", true},
 		{"shop.floe", "// the shop's\n/* all */ policy set orders --durable", true},
+		{"keep.floe", "keep tokens", true},
 		{"meids", "meid_map | start\nmme_ar|h:1|m\nmeid_map | end\n", true},
 		{"long", "create ab\n" + strings.Repeat("create a\n", searchedBytes/8), true},
 		{"teams/typo.txt", "# billing\n\n/* all\n*/ create orders\nlnik orders A", true},

@@ -157,6 +157,8 @@ func kindOf(words []string) string {
 		return graphKind
 	case words[0] == "routes" && len(words) > 1 && (words[1] == "relay" || words[1] == "listeners"):
 		return "relay and RMR listeners"
+	case words[0] == "keep" && len(words) > 1 && words[1] == "tokens":
+		return "access commands"
 	}
 	return words[0] + " commands"
 }
