@@ -164,6 +164,7 @@ type pageShell struct {
 	dir        string
 	env        []string          // the initial environment
 	ips        map[string]string // maps the page's IP addresses to the loopback addresses of this run
+	networks   map[string]string // maps the page's networks to those of this run, which by default are 127.0.0.0/8
 	replace    []string          // pairs of text on the page and its replacement
 	served     []string          // pairs of an external service's name on the page and its name in this run
 	background []*backgroundCommand
@@ -224,7 +225,7 @@ func (r *pageShell) localize(text string) string {
 
 // localizeAddresses replaces the page's IP addresses and networks with those of this run.
 func (r *pageShell) localizeAddresses(text string) string {
-	text = network.ReplaceAllString(text, "127.0.0.0/8")
+	text = network.ReplaceAllStringFunc(text, func(cidr string) string { return cmp.Or(r.networks[cidr], "127.0.0.0/8") })
 	return address.ReplaceAllStringFunc(text, func(at string) string {
 		if at == "127.0.0.0" || slices.Contains(slices.Collect(maps.Values(r.ips)), at) { // already of this run
 			return at

@@ -12,9 +12,13 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/suite/lab"
 )
 
-func TestMain(m *testing.M) { os.Exit(floetest.Main(m)) }
+func TestMain(m *testing.M) {
+	lab.ServeWire()
+	os.Exit(floetest.Main(m))
+}
 
 // root is the relative path of the repository root.
 const root = "../.."

@@ -133,6 +133,12 @@ var drillPlans = []drillPlan{
 	{name: "secure-link", run: drillSecureLink, soak: true, covers: sectionList{
 		"security.md": {"federated-clusters"},
 	}},
+	{name: "sites", run: drillSites, soak: true, covers: sectionList{
+		"sites.md": {
+			"swap-icebox", "turn-on-tls", "deny-by-default", "convert-the-links", "keep-each-graph-in-git",
+			"renew-a-token", "renew-the-certificates", "read-the-events-in-javascript",
+		},
+	}},
 	{name: "replicas", run: drillReplicas, soak: true, covers: sectionList{
 		"icestorm.md": {"replicas"},
 	}},

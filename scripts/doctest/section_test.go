@@ -68,7 +68,7 @@ func (s section) follow() {
 	s.d.t.Helper()
 	for _, b := range s.blocks {
 		if b.file != "" {
-			s.d.write(b.file, strings.Join(b.lines, "\n")+"\n")
+			s.d.write(s.replaced(b.file), s.replaced(strings.Join(b.lines, "\n")+"\n"))
 			continue
 		}
 		s.d.wantError = b.wantError
@@ -112,8 +112,10 @@ func (s section) quote(code string) string {
 
 func (s section) use(code string) string {
 	s.d.unjudged = code
-	return strings.NewReplacer(s.replace...).Replace(code)
+	return s.replaced(code)
 }
+
+func (s section) replaced(text string) string { return strings.NewReplacer(s.replace...).Replace(text) }
 
 // omissions lists what the drill has left out of the sections that it claims to cover.
 func (d *drill) omissions(covers sectionList) (all []string) {
