@@ -34,9 +34,9 @@ export async function showAccess(statusWarnings) {
       ['Principal', 'Publish', 'Subscribe', 'Manage'],
       grants.map((g) => [g.who, ...[g.publish, g.subscribe, g.manage].map((list) => list.join(' ') || 'none')])),
     card('Principals without a grant', `The access default is ${policy.default}.`, ['Principal', 'Role', 'Topics'],
-      policy.ungranted.map((p) => [p.who, p.role ?? '', p.unlimited ? 'all' : 'none'])),
+      policy.ungranted.map((p) => [p.who, p.role || '–', p.unlimited ? 'all' : 'none'])),
     card('Revoked certificates', 'Every node refuses these.', ['Id', 'Principal'],
-      policy.revoked.map((r) => [r.id, r.who ?? ''])));
+      policy.revoked.map((r) => [r.id, r.who || '–'])));
 }
 
 /**

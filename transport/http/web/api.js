@@ -21,6 +21,12 @@ export class Refused extends Error {
   }
 }
 
+/**
+ * Reports whether the node denied a request. Nodes log that, so the page does not repeat such a request by itself.
+ * @param {unknown} error
+ */
+export const isDenial = (error) => error instanceof Refused && [401, 403].includes(error.status);
+
 const key = 'floe-token';
 
 // token is what goes along with each call, empty for none.
@@ -32,7 +38,10 @@ export function useToken(text) {
 }
 
 /** @returns {Record<string, string>} the request headers that carry the token */
-export const authorization = () => token() === '' ? {} : { Authorization: 'Bearer ' + token() };
+export function authorization() {
+  if (/[^ -~]/.test(token())) throw new Refused(401, 'unauthorized', 'it has an invalid character, such as a curly quote');
+  return token() === '' ? {} : { Authorization: 'Bearer ' + token() };
+}
 
 /**
  * Makes a path of the API relative to the page, which a proxy may serve under a prefix.
@@ -47,7 +56,7 @@ const patience = 8000; // milliseconds
 export async function call(method, path, query = {}, body) {
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(query)) {
-    for (const v of [value].flat()) search.append(name, v);
+    for (const v of [value ?? []].flat()) search.append(name, v);
   }
   const headers = { 'Floe-Timeout': String(patience), ...authorization() };
   let answer, text;

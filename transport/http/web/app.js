@@ -1,16 +1,18 @@
 // The page: its views, and what it asks the node every two seconds.
 
 import { showAccess } from './access.js';
-import { look, Refused, token, useToken } from './api.js';
+import { isDenial, look, Refused } from './api.js';
 import { byID, el, lasting, plain, plural, short, write } from './dom.js';
 import { Clients } from './clients.js';
-import { apps, history } from './cluster.js';
+import { apps, history, historySearch } from './cluster.js';
 import { createForm } from './change.js';
 import { loadForm } from './load.js';
-import { showNodes } from './nodes.js';
+import { otherPages, showNodes } from './nodes.js';
 import { revertForm } from './revert.js';
 import { Rates } from './rates.js';
 import { Routes } from './routes.js';
+import { ignoreSecondClick } from './send.js';
+import { askForToken, tokenDialog } from './token.js';
 import { Topics } from './topics.js';
 import { withCommands } from './commands.js';
 import { FailedCounts, topicLink, topicProblems, topicsLine } from './troubles.js';
@@ -19,6 +21,8 @@ import { patch } from './view.js';
 const every = 2000; // milliseconds between two questions
 const many = 1000; // of what is asked for each time; more are only every so many times:
 const seldom = 5;
+const pausePerItem = 0.3; // milliseconds; 30 s for 100,000 topics
+const queryLength = 6000; // nginx refuses a request line over 8 KiB
 
 const views = ['topics', 'clients', 'routes', 'apps', 'nodes', 'access', 'history'];
 
@@ -47,46 +51,67 @@ const page = {
   },
 
   // refused notes that a call was not allowed.
-  refused(e) { if (e.status === 401) tokenDialog(); },
+  refused(e) { if (e.status === 401) askForToken(); },
 
   // now looks again at once.
-  async now() {
-    page.index = undefined;
-    page.turn = 0;
-    await again();
-  },
+  now: () => again(true),
 };
 
-// again asks once more, after what is under way.
-async function again() {
+// again asks once more, after what is under way. If the user waits for the answer, nothing is put off.
+async function again(awaited = false) {
   while (page.asking) await page.asking;
-  page.asking = ask().finally(() => { page.asking = undefined; });
+  page.asking = ask(awaited).finally(() => { page.asking = undefined; });
   await page.asking;
 }
 
+// Reading is a read of the replicated state, which is repeated only if that has changed. A large one costs the node
+// much, so it is followed by a pause.
+class Reading {
+  // repeat calls read, which returns the number of items that it got, if that is due.
+  async repeat(index, awaited, read) {
+    if (index === this.index || !awaited && performance.now() < this.pauseEnd) return;
+    const items = await read();
+    this.index = index;
+    this.pauseEnd = performance.now() + items * pausePerItem;
+  }
+}
+
+const graphReading = new Reading();
+let historyReading = new Reading();
+
+async function readGraph() {
+  const graph = (await look('/v1/graph')).data;
+  page.topics.take(graph);
+  return graph.topics.length + graph.links.length;
+}
+
 // ask asks the node for all that is in sight.
-async function ask() {
+async function ask(awaited) {
+  if (awaited) {
+    page.turn = 0;
+    historyReading = new Reading(); // the search or the buttons may have changed
+  }
   try {
     const status = (await look('/v1/status')).data;
     page.status = status;
-    page.last = performance.now();
     head(status);
     if (page.view === 'nodes') showNodes(status); // a node in no cluster refuses the calls below
     page.turn++;
-    if (page.index === undefined || status.applied_index !== page.index && due(page.topics.model.topics.length)) {
-      page.topics.take((await look('/v1/graph')).data);
-      page.index = status.applied_index;
-    }
+    await graphReading.repeat(status.applied_index, awaited, readGraph);
     page.failedCounts.poll(status); // the next turn shows the result
     await figures();
-    await inSight();
+    await inSight(awaited);
+    page.last = performance.now();
+    byID('main').hidden = false;
     problems(status.problems);
   } catch (e) {
     if (!(e instanceof Refused)) console.error(e);
+    if (isDenial(e)) byID('main').hidden = true; // it shows what the token could read earlier
+    if (page.view === 'nodes' && page.status) showNodes(page.status);
     problems(page.status?.problems ?? [], e);
     if (e.status === 401 && !page.askedForToken) {
       page.askedForToken = true; // once: whoever closes the dialog wants to
-      tokenDialog();
+      askForToken();
     }
   }
 }
@@ -94,28 +119,25 @@ async function ask() {
 // due tells whether this is a turn to ask for so many things: many are asked for seldom.
 const due = (n) => n <= many || page.turn % seldom === 1;
 
-// figures asks for the counters of all nodes, or of this one where it does not ask the others.
+// figures requests the counters of the busiest topics, and of as many of those in sight as fit in a URL.
 async function figures() {
-  const top = page.alone ? undefined : (await look('/v1/top').catch((e) => { if (e.status !== 404) throw e; }))?.data;
-  if (top?.nodes.length) return page.rates.take(top, true);
-  page.alone = true;
-  const all = due(page.topics.model.topics.length);
-  const query = all ? {} : { topic: [...new Set([...page.topics.graph.names(), ...page.topics.list.seen()])].slice(0, 150) };
-  const traffic = await look('/v1/traffic', query).catch((e) => { if (e.kind !== 'no_such_topic') throw e; }); // one is gone by now
-  if (traffic) page.rates.take(traffic.data, all);
+  let length = 0;
+  const fits = (name) => (length += new URLSearchParams({ topic: name }).toString().length) <= queryLength;
+  const topic = page.view === 'topics' ? page.topics.inSight().filter((name, i) => fits(name) || i === 0) : [];
+  page.rates.take((await look('/v1/top', { topic })).data, page.topics.selected);
 }
 
-async function inSight() {
+async function inSight(awaited) {
   switch (page.view) {
     case 'topics':
       page.topics.tick();
       if (due(page.topics.answer?.length ?? 0)) await page.topics.refresh();
       return undefined;
     case 'clients': return page.clients.refresh();
-    case 'routes': return page.routes.refresh();
+    case 'routes': return page.routes.refresh(awaited);
     case 'apps': return apps(page);
     case 'access': return showAccess(page.status.warnings ?? []);
-    case 'history': return history(page);
+    case 'history': return historyReading.repeat(page.status.applied_index, false, () => history(page));
   }
 }
 
@@ -127,17 +149,22 @@ function head(s) {
 }
 
 function problems(all, e) {
-  const said = [];
-  if (e) said.push((e.words ?? 'This page failed: ' + e.message) + (e.status === 0 && page.last ? ` The data shown is ${lasting((performance.now() - page.last) / 1000)} old.` : ''));
   const topics = new Map(topicProblems(page.status).map((f) => [f.text, f.topic]));
   const line = (text) => el('li', {}, ...exists(topics.get(text)) ? [topicLink(topics.get(text), showTopic), ' · '] : [], ...withCommands(text));
-  const counted = page.failedCounts.covered(page.status, exists);
-  const lines = [...said.map(line), ...troubledTopics(), ...all.filter((text) => !counted.has(text)).map(line)];
+  const counted = page.failedCounts.covered(page.status);
+  const lines = [...e ? [failure(e)] : [], ...troubledTopics(), ...all.filter((text) => !counted.has(text)).map(line)];
   const box = byID('problems');
   const warnings = page.status?.warnings?.length ?? 0;
   write(byID('tab-nodes').querySelector('.tag'), warnings ? plural(warnings, 'warning') : '');
   box.className = lines.length ? 'wrong' : 'fine';
   patch(box, lines.length ? el('ul', {}, ...lines) : el('p', {}, 'No problems.'));
+}
+
+// failure returns the banner's line about a poll that failed.
+function failure(e) {
+  const gone = page.last && (e.status === 0 || e.status >= 500);
+  const rest = gone ? [` The data shown is ${lasting((performance.now() - page.last) / 1000)} old.`, ...otherPages(page.status)] : [];
+  return el('li', {}, ...withCommands(e.words ?? 'This page failed: ' + e.message), ...rest);
 }
 
 // exists reports whether a topic can be shown. Its problems can outlast it.
@@ -151,9 +178,8 @@ function showTopic(name) {
 // troubledTopics returns the banner's lines that link to topics with failed events or unreachable receivers.
 function troubledTopics() {
   const failing = [...page.rates.topics.values()].filter((t) => t.failing > 0).map((t) => [t.name, t.failing]);
-  const failed = [...page.failedCounts.byTopic].filter(([name]) => exists(name));
   return [
-    topicsLine(new Map(failed), (n) => `${plural(n, 'event')} failed`, showTopic),
+    topicsLine(page.failedCounts.byTopic, (n) => `${plural(n, 'event')} failed`, showTopic),
     topicsLine(new Map(failing), (n) => `${plural(n, 'receiver')} can’t be reached`, showTopic),
   ].filter(Boolean);
 }
@@ -169,7 +195,7 @@ function open(view) {
     byID(v).hidden = !on;
   }
   page.retitle();
-  again();
+  page.now();
 }
 
 function tabs() {
@@ -184,10 +210,9 @@ function tabs() {
     byID('main').focus();
   });
   document.querySelector('nav').addEventListener('keydown', (e) => {
-    const there = views.filter((v) => !byID('tab-' + v).hidden);
     const step = { ArrowRight: 1, ArrowLeft: -1 }[e.key];
     if (!step) return;
-    const tab = byID('tab-' + there.at((there.indexOf(page.view) + step) % there.length));
+    const tab = byID('tab-' + views.at((views.indexOf(page.view) + step) % views.length));
     tab.focus();
     tab.click();
   });
@@ -205,45 +230,25 @@ function goTo() {
   open(view);
 }
 
-function tokenDialog() {
-  const dialog = byID('token-dialog');
-  if (dialog.open) return;
-  dialog.querySelector('input').value = token();
-  dialog.showModal();
+function showEditing() {
+  page.editing = byID('edit').checked;
+  for (const f of document.querySelectorAll('#create, #load, #revert')) f.hidden = !page.editing;
+  page.topics.detail();
 }
 
 function tools() {
-  byID('token').addEventListener('click', tokenDialog);
-  byID('token-dialog').addEventListener('close', (e) => {
-    if (e.target.returnValue === 'use') useToken(e.target.querySelector('input').value.trim());
-    write(byID('token'), token() === '' ? 'Token …' : 'Token ✓');
-    featureTest();
-    page.topics.failed.select(page.topics.selected); // forgets what the previous token could read, or was denied
-    page.failedCounts = new FailedCounts();
+  page.askedForToken = tokenDialog();
+  showEditing();
+  byID('edit').addEventListener('change', () => {
+    showEditing();
     page.now();
   });
-  write(byID('token'), token() === '' ? 'Token …' : 'Token ✓');
-  byID('edit').addEventListener('change', (e) => {
-    page.editing = e.target.checked;
-    for (const f of document.querySelectorAll('#create, #load, #revert')) f.hidden = !page.editing;
-    page.topics.detail();
-    again();
-  });
+  addEventListener('click', ignoreSecondClick, { capture: true });
   const theme = byID('theme');
   theme.value = localStorage.getItem('floe-theme') ?? '';
   const paint = () => { document.documentElement.dataset.theme = theme.value; };
   theme.addEventListener('change', () => { localStorage.setItem('floe-theme', theme.value); paint(); });
   paint();
-}
-
-// featureTest shows the view of changes where the node has that call.
-async function featureTest() {
-  try {
-    await look('/v1/history', { limit: 1 });
-    byID('tab-history').hidden = false;
-  } catch (e) {
-    byID('tab-history').hidden = e.status === 404 || e.status === 0;
-  }
 }
 
 async function forever() {
@@ -256,13 +261,12 @@ async function forever() {
 page.topics = new Topics(page);
 page.clients = new Clients(page);
 page.routes = new Routes(page);
-page.topics.detail();
 tools();
 tabs();
 createForm(page);
 loadForm(page);
 revertForm(page);
-featureTest();
+historySearch(page);
 addEventListener('hashchange', goTo);
 goTo();
 forever();

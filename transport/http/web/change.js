@@ -1,30 +1,10 @@
 // What changes topics and links. It is shown once "Make changes" is on; what
 // somebody may do is up to the node, whose answer is told in words.
 
-import { call } from './api.js';
-import { byID, el, fill, plain } from './dom.js';
+import { byID, el, plain } from './dom.js';
 import { confirmRemoval } from './plan.js';
+import { says, send } from './send.js';
 import { invalidCost, parseCost } from './view.js';
-
-// says shows how a change went.
-export function says(box, text, bad = false) {
-  fill(box, el('span', { class: bad ? 'bad' : 'good' }, text));
-}
-
-// make makes a change, tells how it went, and has the page look again.
-async function make(box, page, done, method, path, query, body) {
-  says(box, '…');
-  try {
-    await call(method, path, query, body);
-    says(box, done);
-    await page.now();
-    return true;
-  } catch (e) {
-    says(box, e.words, true);
-    page.refused(e);
-    return false;
-  }
-}
 
 // createForm has the form for new topics work.
 export function createForm(page) {
@@ -32,7 +12,8 @@ export function createForm(page) {
   form.addEventListener('submit', async (e) => {
     e.preventDefault();
     const name = form.elements.name.value;
-    if (await make(form.querySelector('.said'), page, `Topic “${plain(name)}” created.`, 'POST', '/v1/topics', {}, { name })) {
+    const done = () => `Topic “${plain(name)}” created.`;
+    if (await send(page, form.querySelector('.said'), { method: 'POST', path: '/v1/topics', body: { name }, done })) {
       form.reset();
       page.topics.select(name, true);
     }
@@ -41,7 +22,7 @@ export function createForm(page) {
 
 // linkForm is a form that links a topic to others.
 export function linkForm(from, page) {
-  const said = el('p', { class: 'said', role: 'status' });
+  const said = el('div', { class: 'said', role: 'status' });
   const address = el('div', { class: 'inline' },
     el('input', { name: 'at', 'aria-label': 'Address of an IceStorm', autocomplete: 'off', spellcheck: 'false', placeholder: 'For an IceStorm: tcp -h HOST -p PORT' }));
   address.hidden = true;
@@ -65,37 +46,30 @@ export function linkForm(from, page) {
     const n = parseCost(cost.value);
     if (n === undefined) return says(said, invalidCost, true);
     const link = { from, to: to.value, at: at.value || undefined, cost: n, messages: messages.checked, replace: replace.checked };
-    make(said, page, `Linked to “${plain(to.value)}”.`, 'POST', '/v1/links', {}, link);
+    send(page, said, { method: 'POST', path: '/v1/links', body: link, done: () => `Linked to “${plain(link.to)}”.` });
   });
   return form;
-}
-
-// remove sends a DELETE request if the user agrees to its plan. It reports whether that succeeded.
-async function remove(said, page, question, done, path, query) {
-  try {
-    if (!await confirmRemoval(question, path, query)) return false;
-  } catch (e) {
-    says(said, e.words, true);
-    page.refused(e);
-    return false;
-  }
-  return make(said, page, done, 'DELETE', path, query);
 }
 
 // unlink removes a link after a question.
 export function unlink(l, page, said) {
   const question = `Remove the link from “${plain(l.from)}” to “${plain(l.to)}”, cost ${l.cost}?`;
-  return remove(said, page, question, 'Link removed.', '/v1/links', { from: l.from, to: l.to });
+  const path = '/v1/links', query = { from: l.from, to: l.to };
+  return send(page, said, { method: 'DELETE', path, query, confirm: () => confirmRemoval(question, path, query), done: () => 'Link removed.' });
 }
 
-// destroyButton is a button that destroys a topic after a question.
+// destroyButton is a button that destroys a topic after a question. If a route leads to the topic, the question says so.
 export function destroyButton(name, page, said) {
   const onclick = async () => {
-    const done = `Topic “${plain(name)}” destroyed.`;
-    const destroyed = await remove(said, page, `Destroy the topic “${plain(name)}”?`, done, '/v1/topics', { name });
-    if (!destroyed || page.topics.selected !== name) return;
-    page.topics.select(undefined);
-    says(page.topics.form.said, done);
+    const question = `Destroy the topic “${plain(name)}”?`, path = '/v1/topics', query = { name };
+    const confirm = () => confirmRemoval(question, path, query).catch((e) => {
+      if (e.kind !== 'in_use') throw e;
+      query.force = '1';
+      return confirmRemoval(`${question}\n${plain(e.words)}.\nOK forces it. The route stays, and its messages are lost.`, path, query);
+    });
+    const done = () => `Topic “${plain(name)}” destroyed.`;
+    const destroyed = await send(page, said, { method: 'DELETE', path, query, confirm, done });
+    if (destroyed && page.topics.selected === name) page.topics.select(undefined);
   };
   return el('p', { class: 'actions' }, el('button', { type: 'button', class: 'small bad', onclick }, 'Destroy topic'));
 }

@@ -18,28 +18,31 @@ const gapMillis = 15000;
 const idle = { incoming: 0, delivered: 0, dropped: 0, backlog: 0 };
 
 export class Timeline {
-  /** @type {{at: number, total: Sample, topics: Map<string, Sample>}[]} */
+  /** @type {{at: number, total: Sample, topics: Map<string, Sample>, complete: boolean}[]} */
   #frames = [];
 
   /**
-   * Records one poll. Idle topics take no memory.
+   * Records one poll.
    * @param {number} at
    * @param {[string, Sample][]} topics
    * @param {Sample} total
+   * @param {boolean} complete whether all other topics were idle
    */
-  add(at, topics, total) {
-    const active = topics.filter(([, sample]) => Object.values(sample).some((value) => value > 0));
-    this.#frames.push({ at, total, topics: new Map(active) });
+  add(at, topics, total, complete) {
+    this.#frames.push({ at, total, topics: new Map(topics), complete });
     while (at - this.#frames[0].at > keptMillis) this.#frames.shift();
   }
 
   /**
-   * Returns the samples of a topic, or of the cluster if name is undefined, oldest first.
+   * Returns the known samples of a topic, or of the cluster if name is undefined, oldest first.
    * @param {string} [name]
    * @returns {Point[]}
    */
   points(name) {
-    return this.#frames.map((f) => ({ at: f.at, ...name === undefined ? f.total : f.topics.get(name) ?? idle }));
+    return this.#frames.flatMap((f) => {
+      const sample = name === undefined ? f.total : f.topics.get(name) ?? (f.complete ? idle : undefined);
+      return sample && Object.values(sample).every(Number.isFinite) ? [{ at: f.at, ...sample }] : [];
+    });
   }
 }
 

@@ -1,11 +1,11 @@
 // @ts-check
 // The Clients tab: the clients of all nodes and protocols, one page at a time.
 
-import { call, look, Refused } from './api.js';
-import { says } from './change.js';
+import { look, Refused } from './api.js';
 import { bytes, called, el, lasting, plain, plural, rate, short, table, whole, write } from './dom.js';
 import { confirmRemoval } from './plan.js';
-import { element, errorText, patch } from './view.js';
+import { send } from './send.js';
+import { element, patch } from './view.js';
 
 /**
  * Client and Listing are api.Client and api.Clients.
@@ -147,29 +147,19 @@ export class Clients {
    * A queue group is removed.
    * @param {Client} c
    */
-  async #remove(c) {
-    const [verb, done] = removal(c);
+  #remove(c) {
+    const [verb, past] = removal(c), topic = c.subscriptions[0];
     const who = `“${short(c.name || c.id, 60)}”`;
-    const question = `${verb} ${who} at ${plain(c.address)}?`;
-    try {
-      if (c.kind === 'subscriber') {
-        const query = { topic: c.subscriptions[0], identity: c.name };
-        if (!await confirmRemoval(question, '/v1/subscribers', query)) return;
-        await call('DELETE', '/v1/subscribers', query);
-      } else if (c.kind === 'group') {
-        const query = { topic: c.subscriptions[0], name: c.name };
-        if (!await confirmRemoval(`${verb} the queue group ${who}?`, '/v1/groups', query)) return;
-        await call('DELETE', '/v1/groups', query);
-      } else {
-        if (!confirm(`${question} Its backlog is discarded.`)) return;
-        await call('DELETE', '/v1/clients', { id: c.id });
-      }
-      says(this.#said, `${done} ${who}.`);
-    } catch (error) {
-      says(this.#said, plain(errorText(error)), true);
-      this.#page.refused(error);
-    }
-    await this.refresh();
+    const question = c.kind === 'group' ? `${verb} the queue group ${who}?` : `${verb} ${who} at ${plain(c.address)}?`;
+    const planned = (/** @type {string} */ path, /** @type {Record<string, string>} */ query) =>
+      ({ path, query, confirm: () => confirmRemoval(question, path, query) });
+    const request = {
+      subscriber: planned('/v1/subscribers', { topic, identity: c.name }),
+      group: planned('/v1/groups', { topic, name: c.name }),
+    }[c.kind] ?? {
+      path: '/v1/clients', query: { id: c.id }, confirm: () => confirm(`${question} Its backlog is discarded.`),
+    };
+    return send(this.#page, this.#said, { method: 'DELETE', ...request, done: () => `${past} ${who}.` });
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { look } from './api.js';
 import { offer } from './revert.js';
-import { byID, called, dateAndTime, el, fill, lasting, plain, table, whole } from './dom.js';
+import { byID, called, dateAndTime, el, fill, lasting, plain, table, whole, write } from './dom.js';
 
 // apps shows the programs that asked for a route table.
 export async function apps(page) {
@@ -37,13 +37,45 @@ const relayed = ({ all, except }) => {
 
 const mostLines = 20; // of a change that are shown
 
-// history shows who changed what, the newest on top.
+const pageSize = 200; // changes
+
+// wanted selects the changes to list, by topic and before. It is replaced to list others.
+let wanted = {};
+let denied; // the selection that the node denied, which is not requested again
+
+// historySearch has the search of the history work.
+export function historySearch(page) {
+  const form = byID('history-search'), { topic } = form.elements;
+  const search = () => {
+    wanted = topic.value ? { topic: topic.value } : {};
+    page.now();
+  };
+  form.addEventListener('submit', (e) => { e.preventDefault(); search(); });
+  topic.addEventListener('input', () => { if (!topic.value) search(); });
+}
+
+// history shows who changed what, the newest on top. It returns the number of items that it read.
 export async function history(page) {
-  const { changes } = (await look('/v1/history', { limit: 200 })).data;
+  const query = wanted;
+  if (query === denied) return 0;
+  const { changes = [], older = 0, refusal } = await look('/v1/history', { ...query, limit: pageSize }).then(({ data }) => data, (e) => {
+    if (e.status !== 403 || !query.topic) throw e;
+    denied = query;
+    return { refusal: e.words };
+  });
+  if (query !== wanted) return 0;
+
+  const button = (key, label, onclick) => el('button', { type: 'button', class: 'small', 'data-key': key, onclick }, label);
+  const turn = (label, before) => button(label, label, () => { wanted = { ...query, before }; page.now(); });
   const rows = [...changes].reverse().map((c) => [String(c.index), c.time ? dateAndTime(c.time) : '', c.from ? called(c.from) : c.by_node ? 'a node' : '',
-    page.editing ? el('div', {}, what(c), el('button', { type: 'button', class: 'small', 'data-key': 'to ' + c.index, onclick: () => offer(c.index) }, 'Revert to here …')) : what(c)]);
-  show('history-list', [changes, page.editing], el('div', { class: 'card' }, el('h2', {}, 'Changes ', el('span', { class: 'count' }, whole(rows.length))),
-    rows.length ? table('Changes', ['Index', 'Time', 'Author', 'Change'], rows) : el('p', {}, 'No changes yet.')));
+    el('div', {}, what(c), page.editing ? button('undo ' + c.index, 'Undo this and all later changes …', () => offer(c.index - 1)) : null)]);
+  const count = whole(rows.length) + (older ? `, and ${whole(older)} older` : '');
+  const none = refusal ?? (query.topic ? 'No change is about a topic of exactly that name.' : 'No changes yet.');
+  write(byID('history-count'), count);
+  show('history-list', [query, changes, older, page.editing],
+    el('p', { class: 'actions' }, query.before ? turn('Newest') : null, older ? turn('Older', changes[0].index) : null),
+    rows.length ? table('Changes', ['Index', 'Time', 'Author', 'Change'], rows) : el('p', {}, none));
+  return changes.reduce((n, c) => n + 1 + c.topics.length + c.graph.length + c.removed.length + c.added.length, 0);
 }
 
 function what(c) {

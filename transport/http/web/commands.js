@@ -6,9 +6,9 @@ import { el, plain } from './dom.js';
 // A text either quotes a command in backticks, or names it in its prose. There, only known words show where it ends.
 const verbs = 'access|backup|cert|clients|clusters|config|drain|failed|group|join|keys|leave|links?|members|' +
   'policy|recover|remove|restore|routes|salvage|status|token|transfer|unlink|unsubscribe';
-const subcommands = 'add|apps|check|compare|default|discard|forget|grant|join|list|listeners|off|remove|replay|' +
-  'revoke|set|show|standby';
-const argument = `${subcommands}|--[a-z-]+|[A-Z][A-Z:@]*[A-Z]`;
+const subcommands = 'add|apps|check|client|compare|default|discard|forget|grant|join|list|listeners|off|remove|' +
+  'replay|revoke|set|show|standby';
+const argument = `${subcommands}|--role [a-z]+|--[a-z-]+|[A-Z][A-Z:@]*[A-Z]`;
 const inProse = `(?<!\\b(?:a|other|different) )\\bfloe (?:${verbs})\\b(?: (?:${argument})\\b)*`;
 const command = new RegExp(`(\`[^\`]+\`|${inProse})`);
 

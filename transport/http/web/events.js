@@ -1,9 +1,8 @@
 // @ts-check
 // The live view of the selected topic's events, and the form that publishes one.
 
-import { call } from './api.js';
-import { says } from './change.js';
 import { bytes, el, plain, plural, whole, write } from './dom.js';
+import { says, send } from './send.js';
 import { readLines } from './stream.js';
 import { element, errorText, invalidCost, parseCost } from './view.js';
 
@@ -59,8 +58,9 @@ export class Events {
     element('publish-hint', HTMLElement).hidden = editing;
   }
 
-  stop() {
-    this.#watching?.abort();
+  /** @param {string} why begins the status line */
+  stop(why = 'Stopped:') {
+    this.#watching?.abort(why);
     this.#watching = undefined;
     write(this.#button, 'Watch');
   }
@@ -93,7 +93,7 @@ export class Events {
         transfer += length;
         if (!line.event) return;
         fresh.push({ at: new Date(), event: line.event, line });
-        if (++count >= maxEvents || transfer >= maxTransfer) this.stop();
+        if (++count >= maxEvents || transfer >= maxTransfer) this.stop('Stopped at the limit:');
       });
     } catch (error) {
       failure = error;
@@ -101,7 +101,7 @@ export class Events {
     clearInterval(painter);
     if (this.#watching === watching) this.stop();
     if (this.#topic !== topic || this.#watching) return;
-    state = count >= maxEvents || transfer >= maxTransfer ? 'Stopped at the limit:' : 'Stopped:';
+    state = watching.signal.reason;
     paint();
     if (failure) {
       says(this.#status, plain(errorText(failure)), true);
@@ -109,17 +109,13 @@ export class Events {
     }
   }
 
-  async #publish() {
+  #publish() {
     const cost = parseCost(element('publish-cost', HTMLInputElement).value);
     if (cost === undefined) return says(this.#said, invalidCost, true);
     const text = element('publish-text', HTMLInputElement).value;
-    try {
-      await call('POST', '/v1/events', {}, { topic: this.#topic, text, ...cost ? { cost } : {} });
-      says(this.#said, `Published at ${clock(new Date())}.`);
-    } catch (error) {
-      says(this.#said, plain(errorText(error)), true);
-      this.#page.refused(error);
-    }
+    const body = { topic: this.#topic, text, ...cost ? { cost } : {} };
+    const done = () => `Published at ${clock(new Date())}.`;
+    return send(this.#page, this.#said, { method: 'POST', path: '/v1/events', body, done });
   }
 }
 

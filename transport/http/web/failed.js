@@ -1,28 +1,28 @@
 // @ts-check
 // The selected topic's failed events: what floe failed lists, shows, replays and discards.
 
-import { call, look, Refused } from './api.js';
-import { says } from './change.js';
+import { isDenial, look } from './api.js';
 import { called, el, plain, plural, whole } from './dom.js';
 import { eventRow } from './events.js';
+import { says, send } from './send.js';
 import { element, errorText, parseCost, patch } from './view.js';
 
 /**
  * These are api.FailedFile and api.FailedList.
  * @typedef {{node: string, topic: string, receiver: string, link?: boolean, group?: string, cause: string,
- *   events: number, id: string, from: number, to: number}} FailedFile
+ *   events: number, id: string, from: number, to: number, replay_warning?: string}} FailedFile
  * @typedef {{files: FailedFile[], missing: {node: string, reason: string}[]}} FailedList
  */
 
 /**
- * State belongs to one topic and token. It is replaced when either changes, so a late response has no effect.
+ * State belongs to one topic. It is replaced when that changes, so a late response has no effect.
  * @typedef {object} State
  * @property {string} [topic]
  * @property {boolean} [durable]
  * @property {FailedList} [list]
  * @property {unknown} [error] Why there is no list.
- * @property {boolean} [polling]
- * @property {boolean} [busy] Whether a button's action is in progress.
+ * @property {Promise<void>} [polling]
+ * @property {FailedFile} [shown] The file whose events are shown, or are being read.
  */
 
 const shownEvents = 20;
@@ -45,7 +45,7 @@ export class Failed {
   }
 
   /**
-   * Updates the list if the topic may have failed events. A denied request is not repeated, because nodes log it.
+   * Updates the list if the topic may have failed events.
    * @param {boolean} durable
    * @param {boolean} problems whether the status has any; failed events outlast their topic's policy, and are a problem
    */
@@ -53,16 +53,18 @@ export class Failed {
     const state = this.#state;
     state.durable = durable;
     const possible = durable || problems || state.list?.files.length;
-    const denied = state.error instanceof Refused && [401, 403].includes(state.error.status);
-    if (!possible || denied || state.polling) return;
-    state.polling = true;
-    await updateList(state);
-    state.polling = false;
+    if (!possible || isDenial(state.error)) return;
+    state.polling ??= updateList(state).finally(() => { state.polling = undefined; });
+    await state.polling;
     this.draw();
   }
 
   draw() {
-    const { durable, list, error } = this.#state;
+    const { durable, list, error, shown } = this.#state;
+    if (shown && !list?.files.some((f) => f.node === shown.node && f.id === shown.id && f.from === shown.from)) {
+      this.#state.shown = undefined;
+      this.#events.replaceChildren();
+    }
     if (!durable && !list?.files.length) return patch(this.#files);
     if (!list) return patch(this.#files, el('h3', {}, 'Failed events'), note(error ? errorText(error) : 'Loading …'));
     const total = list.files.reduce((sum, file) => sum + file.events, 0);
@@ -74,39 +76,39 @@ export class Failed {
 
   /** @param {FailedFile} file */
   #item(file) {
-    const button = (/** @type {string} */ label, /** @type {Action} */ action) => el('button', {
-      type: 'button', class: 'small', disabled: this.#state.busy, onclick: () => this.#run(action, file),
-      'data-key': [label, file.node, file.id, file.from, file.to].join(' '),
+    const button = (/** @type {string} */ label, /** @type {() => unknown} */ onclick) => el('button', {
+      type: 'button', class: 'small', onclick, 'data-key': [label, file.node, file.id, file.from, file.to].join(' '),
     }, label);
-    const changes = this.#page.editing ? [button('Replay', replay), button('Discard', discard)] : [];
-    const cause = file.cause.replaceAll('_', ' ');
+    const change = (/** @type {string} */ label, /** @type {import('./send.js').Change} */ what) =>
+      this.#page.editing ? button(label, () => send(this.#page, this.#said, what)) : null;
+    const removed = file.cause === 'removed';
+    const cause = removed ? 'the backlog was set aside when its receiver was removed' : file.cause.replaceAll('_', ' ');
     return el('div', { class: 'item' },
       el('p', {}, called(file.group ?? (file.receiver || '?')), kindTag(file)),
       el('p', { class: 'warn' }, `${plural(file.events, 'event')} on node ${plain(file.node)}: ${cause}`),
-      el('p', { class: 'actions' }, button('Show', show), ...changes));
+      file.replay_warning ? el('p', { class: 'warn' }, `Warning: ${plain(file.replay_warning)}`) : null,
+      removed ? note('A replay needs a receiver of that name, on a durable topic.') : null,
+      el('p', { class: 'actions' }, button('Show', () => this.#show(file)),
+        change('Replay', replay(file)), change('Discard', discard(file))));
   }
 
-  /**
-   * @param {Action} action
-   * @param {FailedFile} file
-   */
-  async #run(action, file) {
-    const state = this.#state;
-    state.busy = true;
-    this.draw();
+  /** @param {FailedFile} file */
+  async #show(file) {
+    const state = this.#state, isWanted = () => state === this.#state && state.shown === file;
+    state.shown = file;
+    this.#said.replaceChildren();
+    this.#events.replaceChildren(note('Loading …'));
     try {
-      const { message, rows = [] } = await action(file);
-      if (state !== this.#state) return;
-      this.#said.replaceChildren(message);
-      this.#events.replaceChildren(...rows);
+      const rows = await firstRows(file);
+      const rest = rows.length < file.events ? ' “floe failed show” prints all.' : '';
+      const count = note(`${rows.length} of ${plural(file.events, 'event')} for ${owner(file)}.${rest}`);
+      if (isWanted()) this.#events.replaceChildren(count, ...rows);
     } catch (error) {
-      if (state !== this.#state) return;
+      if (!isWanted()) return;
+      this.#events.replaceChildren();
       says(this.#said, plain(errorText(error)), true);
       this.#page.refused(error);
     }
-    await updateList(state);
-    state.busy = false;
-    this.draw();
   }
 }
 
@@ -144,17 +146,25 @@ function owner(file) {
  */
 const selection = ({ node, id, topic, to }) => ({ node, id, topic, to });
 
-/** @typedef {(file: FailedFile) => Promise<{message: string, rows?: Node[]}>} Action */
+/**
+ * Reads the first events of a file. A response may end within a line.
+ * @param {FailedFile} file
+ */
+async function firstRows(file) {
+  const rows = [], decoder = new TextDecoder();
+  for (let from = file.from, partial = ''; ;) {
+    const { data } = await look('/v1/failed/events', { ...selection(file), from });
+    const bytes = Uint8Array.from(atob(data.data ?? ''), (c) => c.charCodeAt(0));
+    const last = data.last || !bytes.length;
+    from += bytes.length;
 
-/** @type {Action} */
-async function show(file) {
-  const { data } = await look('/v1/failed/events', { ...selection(file), from: file.from });
-  const bytes = Uint8Array.from(atob(data.data ?? ''), (c) => c.charCodeAt(0));
-  const lines = new TextDecoder().decode(bytes).split('\n');
-  if (file.from + bytes.length < file.to) lines.pop(); // the response ends within this line
-  const rows = lines.filter((line) => line.trim()).slice(0, shownEvents).map(row);
-  const rest = rows.length < file.events ? ' “floe failed show” prints all.' : '';
-  return { message: `${rows.length} of ${plural(file.events, 'event')} for ${owner(file)}.${rest}`, rows };
+    const lines = (partial + decoder.decode(bytes, { stream: true })).split('\n');
+    if (!last) partial = lines.pop() ?? '';
+    for (const line of lines) {
+      if (line.trim() && rows.length < shownEvents) rows.push(row(line, rows.length));
+    }
+    if (last || rows.length === shownEvents) return rows;
+  }
 }
 
 /**
@@ -187,31 +197,22 @@ function unwrap(event) {
   return { ...event, encapsulation: false, data: btoa(data.slice(start)) };
 }
 
-/** @type {Action} */
-async function replay(file) {
-  const events = await removeAll('POST', '/v1/failed/replay', file);
-  return { message: `Replayed ${plural(events, 'event')}.` };
-}
-
-/** @type {Action} */
-async function discard(file) {
-  const plan = `− ${plural(file.events, 'failed event')} for ${owner(file)}`;
-  if (!confirm(`Permanently discard these events of “${plain(file.topic)}”?\n${plan}`)) return { message: '' };
-  const events = await removeAll('DELETE', '/v1/failed', file);
-  return { message: `Discarded ${plural(events, 'event')}.` };
-}
+/**
+ * @param {FailedFile} file
+ * @returns {import('./send.js').Change}
+ */
+const replay = (file) => ({
+  method: 'POST', path: '/v1/failed/replay', query: selection(file),
+  done: ({ events }) => `Replayed ${plural(events, 'event')} for ${owner(file)}.`,
+});
 
 /**
- * Repeats a request until the listed events have left their file, and returns their number.
- * @param {string} method
- * @param {string} path
  * @param {FailedFile} file
+ * @returns {import('./send.js').Change}
  */
-async function removeAll(method, path, file) {
-  let events = 0;
-  for (;;) {
-    const { data } = await call(method, path, selection(file));
-    events += data.events;
-    if (!data.more) return events;
-  }
-}
+const discard = (file) => ({
+  method: 'DELETE', path: '/v1/failed', query: selection(file),
+  confirm: () => confirm(`Permanently discard these events of “${plain(file.topic)}”?\n` +
+    `− ${plural(file.events, 'failed event')} for ${owner(file)}`),
+  done: ({ events }) => `Discarded ${plural(events, 'event')} for ${owner(file)}.`,
+});

@@ -186,7 +186,10 @@ export class Graph {
       e.words.parentNode.setAttribute('class', 'label ' + (hop ?? ''));
       e.path.setAttribute('class', hop ?? (e.near ? 'near ' : '') + (r > 0 ? r < 10 ? 'flow slow' : r < 1000 ? 'flow' : 'flow fast' : ''));
     }
-    for (const [e, cell] of this.cells ?? []) write(cell, amount(this.rates.link(e).rate) + '/s');
+    for (const [l, cell] of this.cells ?? []) {
+      const r = this.rates.link(l).rate;
+      write(cell, r === undefined ? 'unknown' : amount(r) + '/s');
+    }
   }
 
   // label writes text below a link's cost. A plate keeps the line off the cost, and off the text only if the line runs
@@ -207,7 +210,7 @@ export class Graph {
   write() {
     this.cells = [];
     const rows = this.part.links.map((l) => {
-      const cell = el('span', {}, '0/s');
+      const cell = el('span');
       this.cells.push([l, cell]);
       return [called(l.from), called(l.to), String(l.cost), l.remote ?? 'topic', cell];
     });

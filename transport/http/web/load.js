@@ -3,7 +3,7 @@
 
 import { call } from './api.js';
 import { byID, el, fill, plain, plural } from './dom.js';
-import { says } from './change.js';
+import { says, send } from './send.js';
 
 const shownMost = 500; // lines of a comparison that are shown
 
@@ -24,7 +24,8 @@ export function loadForm(page) {
       if (!checked.ok) return fill(said, el('p', { class: 'bad' }, 'This can’t be loaded.'), findings(checked.findings));
       const diff = (await call('POST', '/v1/routes/diff', {}, body)).data;
       const n = diff.added.length + diff.removed.length;
-      fill(said, el('p', {}, n ? `Against version ${diff.version}: ${plural(diff.removed.length, 'record')} removed, ${plural(diff.added.length, 'record')} added.` : 'Nothing would change.'), findings(checked.findings), changes(diff));
+      fill(said, el('p', {}, n ? `Against version ${diff.version}: ${plural(diff.removed.length, 'record')} removed, ${plural(diff.added.length, 'record')} added.` : 'Nothing would change.'), findings(checked.findings),
+        diff.warning ? el('p', { class: 'warn' }, 'Warning: ' + plain(diff.warning)) : null, changes(diff));
       compared = { body, version: diff.version };
       load.disabled = n === 0;
     } catch (e) {
@@ -35,19 +36,15 @@ export function loadForm(page) {
     }
   });
 
-  load.addEventListener('click', async () => {
+  load.addEventListener('click', () => {
     if (!compared) return;
     const { body, version } = compared;
+    send(page, said, {
+      method: 'POST', path: '/v1/routes', query: { if_version: version }, body,
+      done: (now) => `Loaded: version ${now.version}, ${plural(now.routes, 'route')}, ${plural(now.meids, 'MEID')}.`,
+      outdated: 'The routes changed after the preview, so nothing was loaded. Preview again.',
+    });
     forget();
-    try {
-      const now = (await call('POST', '/v1/routes', { if_version: version }, body)).data;
-      says(said, `Loaded: version ${now.version}, ${plural(now.routes, 'route')}, ${plural(now.meids, 'MEID')}.`);
-      page.routes.stale = true;
-      await page.now();
-    } catch (e) {
-      says(said, e.kind === 'changed_meanwhile' ? 'The routes changed after the preview, so nothing was loaded. Preview again.' : e.words, true);
-      page.refused(e);
-    }
   });
 }
 

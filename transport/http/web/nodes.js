@@ -105,8 +105,26 @@ function listeners(members) {
   const names = [...new Set(members.flatMap((m) => Object.keys(m.addresses ?? {})))].filter((n) => n !== 'peer').sort();
   const rows = members.map((m) => [plain(m.id), ...names.map((name) => {
     const all = m.addresses?.[name] ?? [];
-    if (name !== 'http' || !/^[\w.:[\]-]+:\d+$/.test(all[0])) return all.length ? plain(all.join(' ')) : '–';
-    return el('a', { href: `${location.protocol}//${all[0]}/` }, all[0]);
+    return name === 'http' && pageLink(m, all[0]) || (all.length ? plain(all.join(' ')) : '–');
   })]);
   return table('Listeners', ['Node', ...names], rows);
+}
+
+/**
+ * Returns a link to a member's page, or null if it has none.
+ * @param {Member} member
+ * @param {string} text
+ */
+function pageLink(member, text) {
+  const address = member.addresses?.http?.[0] ?? '';
+  return /^[\w.:[\]-]+:\d+$/.test(address) ? el('a', { href: `${location.protocol}//${address}/` }, text) : null;
+}
+
+/**
+ * Returns a sentence with links to the pages of the other nodes, if there are any.
+ * @param {Status | undefined} status
+ */
+export function otherPages(status) {
+  const links = (status?.members ?? []).flatMap((m) => m.id !== status?.node && pageLink(m, plain(m.id)) || []);
+  return links.length ? [' Try ', ...links.flatMap((link, i) => i ? [', ', link] : [link]), '.'] : [];
 }

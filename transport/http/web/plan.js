@@ -1,16 +1,43 @@
 // @ts-check
-// Shows the plan of a change, which the node computes.
+// Describes the plan and the result of a change, which the node computes.
 
 import { call } from './api.js';
 import { plain, plural } from './dom.js';
 
 /**
  * Plan has the fields that api.Plan and api.Reverted share.
- * @typedef {{events: number, durable?: boolean, set_aside?: boolean, uncounted_nodes?: string[]}} Discarded
+ * @typedef {{topic: string, events: number, durable?: boolean, set_aside?: boolean,
+ *   uncounted_nodes?: string[]}} Discarded
  * @typedef {{topic: string, subscribers?: string[], links?: string[], connected?: number, discarded?: Discarded}} Loss
  * @typedef {{losses?: Loss[], warnings?: string[]}} Plan
  * @typedef {{op: string, from: string, to: string, group?: string, prefetch?: number, was?: number}} Change
  */
+
+/**
+ * Result has the warnings and losses that the response to any change can have. Its warnings include its warning.
+ * @typedef {Plan & {discarded?: Discarded, warning?: string, findings?: {line?: number, text: string}[]}} Result
+ */
+
+/** @param {Discarded} d */
+function backlog(d) {
+  const events = plural(d.events, d.durable ? 'durable event' : 'queued event');
+  return `${d.uncounted_nodes ? 'at least ' : ''}${events} of “${plain(d.topic)}”`;
+}
+
+/**
+ * Describes the losses and warnings of a change that was made, one to a line.
+ * @param {Result} result
+ */
+export function outcome(result) {
+  const { discarded, warning, findings = [] } = result;
+  const warnings = [
+    ...result.warnings ?? (warning ? [warning] : []),
+    ...findings.map(({ line, text }) => line ? `line ${line}: ${text}` : text),
+  ];
+  const lines = consequences({ ...result, warnings });
+  if (discarded) lines.unshift(`${discarded.set_aside ? 'Set aside' : 'Discarded'} ${backlog(discarded)}.`);
+  return lines;
+}
 
 /**
  * Describes the subscribers and backlogs that go, and the warnings, one to a line.
@@ -23,10 +50,7 @@ export function consequences(plan) {
     for (const to of loss.links ?? []) lines.push(`− link ${topic} to “${plain(to)}”`);
     for (const name of loss.subscribers ?? []) lines.push(`− subscriber “${plain(name)}” of ${topic}`);
     if (loss.connected) lines.push(`− ${plural(loss.connected, 'NATS or HTTP subscriber')} of ${topic}`);
-    if (!d) continue;
-    const events = plural(d.events, d.durable ? 'durable event' : 'queued event');
-    const backlog = d.set_aside ? 'backlog, set aside' : 'backlog';
-    lines.push(`− ${backlog}: ${d.uncounted_nodes ? 'at least ' : ''}${events} of ${topic}`);
+    if (d) lines.push(`− ${d.set_aside ? 'backlog, set aside' : 'backlog'}: ${backlog(d)}`);
   }
   return lines.concat((plan.warnings ?? []).map((text) => `Warning: ${plain(text)}`));
 }

@@ -3,9 +3,9 @@
 
 import { call } from './api.js';
 import { byID, el, fill, plain, plural } from './dom.js';
-import { says } from './change.js';
 import { changes } from './load.js';
 import { consequences, groupLine } from './plan.js';
+import { says, send } from './send.js';
 
 export function revertForm(page) {
   const form = byID('revert'), { to, compare, revert } = form.elements, said = form.querySelector('.said');
@@ -23,7 +23,7 @@ export function revertForm(page) {
       const would = (await call('POST', '/v1/revert', {}, { to: index, check: true })).data;
       const lines = [...consequences(would).map((line) => ['del', line]), ...graph(would.graph)];
       const n = would.graph.length + would.removed.length + would.added.length;
-      fill(said, el('p', {}, n ? `Reverting to index ${index}: ${plural(would.graph.length, 'change')} of topics and links, ${plural(would.removed.length, 'record')} removed, ${plural(would.added.length, 'record')} added.` : 'Nothing would change.'),
+      fill(said, el('p', {}, n ? `Reverting to index ${index}: ${summary(would)}.` : 'Nothing would change.'),
         n || lines.length ? changes(would, lines) : null);
       compared = { to: index, seen: would.seen };
       revert.disabled = n === 0;
@@ -35,20 +35,26 @@ export function revertForm(page) {
     }
   });
 
-  revert.addEventListener('click', async () => {
+  revert.addEventListener('click', () => {
     if (!compared) return;
-    const ask = compared;
+    send(page, said, {
+      method: 'POST', path: '/v1/revert', body: compared, done: (now) => `Reverted to index ${now.to}.`,
+      outdated: 'The state changed after the preview, so nothing was reverted. Preview again.',
+    });
     forget();
-    try {
-      const now = (await call('POST', '/v1/revert', {}, ask)).data;
-      says(said, `Reverted to index ${now.to}.`);
-      page.routes.stale = true;
-      await page.now();
-    } catch (e) {
-      says(said, e.kind === 'changed_meanwhile' ? 'The state changed after the preview, so nothing was reverted. Preview again.' : e.words, true);
-      page.refused(e);
-    }
   });
+}
+
+// summary counts the changes of a revert by their kind. The node lists those of Slice definitions among the records.
+function summary({ graph, removed, added }) {
+  const records = (lines) => lines.filter((line) => !line.startsWith('slice ')).length;
+  const slice = removed.length + added.length - records(removed) - records(added);
+  return [
+    graph.length && `${plural(graph.length, 'change')} of topics and links`,
+    records(removed) && `${plural(records(removed), 'record')} removed`,
+    records(added) && `${plural(records(added), 'record')} added`,
+    slice && `${plural(slice, 'change')} of Slice definitions`,
+  ].filter(Boolean).join(', ');
 }
 
 // offer fills the form in with an index, and shows what would change.

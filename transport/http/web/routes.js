@@ -1,8 +1,9 @@
 // The route table, the MEID map, and where a message would go.
 
-import { look } from './api.js';
-import { byID, called, el, fill, plain, rate, whole, write } from './dom.js';
+import { isDenial, look } from './api.js';
+import { byID, called, el, fill, plain, plural, rate, whole, write } from './dom.js';
 import { Rows, most } from './rows.js';
+import { matcher, patch } from './view.js';
 
 export class Routes {
   constructor(page) {
@@ -13,7 +14,7 @@ export class Routes {
       label: 'Routes', height: (r) => this.height(r), columns: 'route',
       draw: (r) => [el('span', {}, r.mtype + ' ', el('span', { class: 'type' }, this.typeName(r))), cell(r.subid === '-1' ? 'none' : r.subid),
         r.sender ? addresses(r.sender) : el('span', { class: 'dim' }, 'any'), addresses(r.endpoints), el('span', { class: 'rate' }, rate(this.flow(r).rate))],
-      pick: (r) => { this.chosen = r; this.told(); this.trace(r); },
+      key: (r) => r.record, pick: (r) => { this.told(); this.trace(r); },
     });
     this.endpoints = new Rows(byID('endpoint-list'), {
       label: 'Endpoints', height: 30, columns: 'endpoint', draw: (e) => this.endpoint(e), key: (e) => e.name,
@@ -21,7 +22,7 @@ export class Routes {
     });
     this.meids = new Rows(byID('meid-list'), {
       label: 'MEIDs', height: 30, columns: 'meid', draw: (m) => [m.meid, m.owner].map(cell),
-      pick: (m) => { this.picked('meid-picked', `${m.meid} belongs to ${m.owner}`); byID('trace').elements.meid.value = m.meid; fill(byID('traced')); },
+      key: (m) => m.meid, pick: (m) => { this.told(); byID('trace').elements.meid.value = m.meid; this.forgetTrace(); },
     });
     new ResizeObserver(() => this.refill()).observe(byID('route-head'));
     byID('route-search').addEventListener('input', () => this.refill());
@@ -53,11 +54,15 @@ export class Routes {
     return [cell(e.name), el('span', { class: 'warn' }, trouble ? '⚠ ' + trouble : ''), el('span', { class: 'rate' }, rate(e.rate))];
   }
 
-  // told says what there is to know of the chosen route and endpoint.
+  // told describes the chosen route, MEID and endpoint as they are now, if they still exist.
   told() {
-    const r = this.chosen, e = this.page.rates.endpoints.get(this.endpoints.chosen);
-    if (r) this.picked('route-picked', r.record + `: ${whole(this.flow(r).messages)} messages of this type and sub id went through floe`);
-    if (e) this.picked('endpoint-picked', `${e.name}: ${whole(e.delivered)} delivered, ${whole(e.queued)} queued, ${whole(e.dropped)} dropped${e.dead ? '; unreachable, so groups skip it' : ''}`);
+    const r = this.routes.chosen && this.state.routes.find((r) => r.record === this.routes.chosen);
+    const m = this.meids.chosen && this.state.meids.find((m) => m.meid === this.meids.chosen);
+    const e = this.page.rates.endpoints.get(this.endpoints.chosen);
+    const messages = r && this.flow(r).messages;
+    this.picked('route-picked', r && r.record + (messages === undefined ? '' : `: ${plural(messages, 'message')} of this type and sub id went through floe`));
+    this.picked('meid-picked', m && `${m.meid} belongs to ${m.owner}`);
+    this.picked('endpoint-picked', e && `${e.name}: ${whole(e.delivered)} delivered, ${whole(e.queued)} queued, ${whole(e.dropped)} dropped${e.dead ? '; unreachable, so groups skip it' : ''}`);
   }
 
   // tick shows new rates.
@@ -72,22 +77,28 @@ export class Routes {
     write(byID('endpoint-note'), `Messages relayed by ${plain(nodes ?? '')}, per second and since startup. Direct messages between applications are not counted.`);
   }
 
-  picked(id, text) { if (byID(id).textContent !== plain(text)) fill(byID(id), called(text)); }
+  picked(id, text) { patch(byID(id), text ? called(text) : null); }
 
   trace(r) {
     const f = byID('trace').elements;
     f.mtype.value = r.mtype;
     f.subid.value = r.subid === '-1' ? '' : r.subid;
     f.sender.value = r.sender.split(',')[0];
-    fill(byID('traced')); // what stands there is about something else
+    this.forgetTrace();
   }
 
-  // refresh asks for the table where it is a newer one.
-  async refresh() {
+  forgetTrace() {
+    this.traced = undefined;
+    fill(byID('traced'));
+  }
+
+  // refresh asks for the table if it is a newer one, or if the user waits for it.
+  async refresh(awaited) {
     const relay = (await look('/v1/routes/relay')).data;
     this.page.tableVersion = relay.version;
     this.tick();
-    if (relay.version === this.version && !this.stale) return;
+    await this.retrace();
+    if (relay.version === this.version && !awaited) return;
     const [{ data, headers }, types] = await Promise.all([look('/v1/routes'), look('/v1/routes/types')]);
     this.types.clear();
     for (const { mtype, name } of types.data) this.types.set(String(mtype), [this.types.get(String(mtype)), name].filter(Boolean).join(', '));
@@ -95,18 +106,18 @@ export class Routes {
     fill(byID('type-names'), ...types.data.map((t) => el('option', { value: t.name }, String(t.mtype))));
     this.state = parse(data);
     this.version = relay.version;
-    this.stale = false;
     this.routesVersion = headers.get('Floe-Routes-Version');
     this.refill();
+    this.told();
   }
 
   refill() {
     const { routes, meids } = this.state;
     const want = (id, all, text) => {
-      const words = byID(id).value.toLowerCase().split(/\s+/).filter(Boolean);
-      return words.length ? all.filter((x) => words.every((w) => text(x).includes(w))) : all;
+      const matches = matcher(byID(id).value);
+      return byID(id).value ? all.filter((x) => matches(text(x))) : all;
     };
-    const r = want('route-search', routes, (x) => `${x.record} ${plain(x.record)} ${this.typeName(x)}`.toLowerCase()), m = want('meid-search', meids, (x) => (x.meid + ' ' + x.owner).toLowerCase());
+    const r = want('route-search', routes, (x) => `${x.record} ${plain(x.record)} ${this.typeName(x)}`), m = want('meid-search', meids, (x) => x.meid + ' ' + x.owner);
     this.measure();
     this.routes.show(r);
     this.meids.show(m);
@@ -116,19 +127,28 @@ export class Routes {
   }
 
   // ask asks where a message would go.
-  async ask() {
+  ask() {
     const form = byID('trace'), query = {};
     for (const name of ['mtype', 'subid', 'meid', 'sender']) {
       const value = form.elements[name].value;
       if (value !== '' || name === 'mtype') query[name] = value;
     }
     query.mtype = this.numbers?.get(query.mtype.trim().toUpperCase()) ?? query.mtype;
-    const box = byID('traced');
+    this.traced = query;
+    return this.retrace();
+  }
+
+  // retrace repeats the last trace, so that its answer follows the routes and their endpoints.
+  async retrace() {
+    const query = this.traced;
+    if (!query) return;
     try {
-      fill(box, ...found((await look('/v1/trace/message', query)).data));
+      const { data } = await look('/v1/trace/message', query);
+      if (query === this.traced) patch(byID('traced'), ...found(data));
     } catch (e) {
-      fill(box, el('p', { class: 'bad' }, e.words));
-      this.page.refused(e);
+      if (query !== this.traced) return;
+      if (isDenial(e) || e.status === 400) this.traced = undefined;
+      patch(byID('traced'), el('p', { class: 'bad' }, e.words));
     }
   }
 }

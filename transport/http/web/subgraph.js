@@ -5,7 +5,7 @@
  * @typedef {{id: string, name: string, remote?: string}} GraphNode
  * @typedef {{a: string, b: string}} Link A link from the node with the id a to the one with the id b.
  * @typedef {{nodes: Map<string, GraphNode>, at: Map<string, Link[]>}} Model The nodes and their links, by id.
- * @typedef {{topics: Map<string, {published: number, arrived: number}>, flow(name: string): number}} Rates
+ * @typedef {{ranks: Map<string, unknown>, rank(name: string): number}} Rates
  */
 
 // A choice of the busiest topics is kept for at least this long.
@@ -16,30 +16,22 @@ export class Busiest {
   /** @type {string[]} */
   #names = [];
   #chosenAt = -Infinity;
-  #byRate = false;
 
   /**
-   * Returns up to limit topic names, busiest first. Until there are rates, topics are ranked by their counters.
+   * Returns up to limit topic names, busiest first. Idle topics are left out.
    * @param {Set<string>} existing
    * @param {Rates} rates
    * @param {number} limit
    */
   names(existing, rates, limit) {
-    const known = [...rates.topics.keys()].filter((name) => existing.has(name));
-    const active = known.filter((name) => rates.flow(name) > 0), byRate = active.length > 0;
-    const load = (/** @type {string} */ name) => {
-      const counters = rates.topics.get(name);
-      return byRate || !counters ? rates.flow(name) : counters.published + counters.arrived;
-    };
-    const ranked = (byRate ? active : known).filter((name) => load(name) > 0)
+    const load = (/** @type {string} */ name) => rates.rank(name);
+    const ranked = [...rates.ranks.keys()].filter((name) => existing.has(name) && load(name) > 0)
       .sort((a, b) => load(b) - load(a)).slice(0, limit);
     const kept = this.#names.filter((name) => existing.has(name)), now = performance.now();
-    const outdated = ranked.some((name, i) => i >= kept.length || load(name) > 2 * load(kept[i]));
-    const first = !kept.length || byRate && !this.#byRate;
-    if (first || byRate && outdated && now - this.#chosenAt > holdMillis) {
+    const outdated = ranked.length !== kept.length || ranked.some((name, i) => load(name) > 2 * load(kept[i]));
+    if (!kept.length || outdated && now - this.#chosenAt > holdMillis) {
       this.#names = ranked;
       this.#chosenAt = now;
-      this.#byRate = byRate;
       return ranked;
     }
     return kept;

@@ -7,12 +7,11 @@ import { amount, byID, bytes, called, dateAndTime, el, fill, lasting, plain, plu
 import { Events } from './events.js';
 import { Failed } from './failed.js';
 import { Graph, modelOf } from './graph.js';
-import { countedTopics } from './rates.js';
 import { Rows } from './rows.js';
 import { destroyButton, linkForm, unlink } from './change.js';
 import { Trace } from './trace.js';
-import { topicProblems } from './troubles.js';
-import { patch } from './view.js';
+import { findingNotes, topicProblems } from './troubles.js';
+import { matcher, patch } from './view.js';
 
 const shownMost = 200; // subscribers that are shown in full
 const shownClients = 20; // NATS and HTTP subscribers that are shown; the Clients tab has all
@@ -29,6 +28,7 @@ export class Topics {
       draw: (name) => this.row(name), pick: (name) => this.pick(name),
     });
     this.graph = new Graph(byID('graph'), (name) => this.pick(name, true), (name) => this.hasProblem(name));
+    this.said = el('div', { class: 'said', role: 'status' }); // outlasts a topic that it reports as destroyed
     this.events = new Events(page);
     this.failed = new Failed(page);
     this.trace = new Trace(page, (hops) => this.graph.trace(hops));
@@ -38,7 +38,7 @@ export class Topics {
 
   row(name) {
     const f = this.page.rates.topic(name);
-    return [called(name), mark(f, this.failedEvents(name), this.troubled.has(name)), el('span', { class: 'rate' }, rate(this.page.rates.flow(name)))];
+    return [this.model.names.has(name) ? called(name) : el('del', {}, called(name)), mark(f, this.failedEvents(name), this.troubled.has(name)), el('span', { class: 'rate' }, rate(this.page.rates.flow(name)))];
   }
 
   failedEvents(name) { return this.page.failedCounts.byTopic.get(name) ?? 0; }
@@ -48,29 +48,56 @@ export class Topics {
   // take takes an answer of GET /v1/graph.
   take(graph) {
     if (!this.own && graph.topics.length > sortedByName) byID('topic-order').value = 'rate';
+    const before = this.basis();
     this.own = graph;
     const exists = (name) => graph.topics.some((t) => t.name === name);
     this.model = modelOf(graph, this.incoming.filter((l) => exists(l.to)));
+    this.outdate(before, this.basis());
     this.refill();
     this.redraw();
   }
 
+  // basis returns the state on which the selected topic's streams and traces rest.
+  basis() {
+    const name = this.selected;
+    const links = (this.own?.links ?? []).filter((l) => l.from === name || l.to === name);
+    return { id: this.own?.topics.find((t) => t.name === name)?.id, links: JSON.stringify(links.map((l) => [l.from, l.to, l.cost])) };
+  }
+
+  // outdate ends what was derived from an earlier basis. A stream stays with its topic, and not with the name.
+  outdate(before, now) {
+    if (before.links !== now.links) this.trace.linksChanged();
+    if (before.id === undefined || before.id === now.id) return;
+    this.events.stop('Stopped, because the topic was destroyed:');
+    this.trace.select(this.selected);
+  }
+
   refill() {
-    const want = byID('topic-search').value.toLowerCase();
+    const want = byID('topic-search').value, matches = matcher(want);
     const order = byID('topic-order').value;
-    let names = this.model.topics.map((t) => t.name);
-    if (want) names = names.filter((n) => n.toLowerCase().includes(want) || plain(n).toLowerCase().includes(want));
-    const of = (n) => { const f = this.page.rates.topic(n); return order === 'rate' ? this.page.rates.flow(n) : (f.failing + this.failedEvents(n) + Number(this.troubled.has(n))) * 1e9 + f.lost * 1e3 + f.queued; };
+    const destroyed = [...this.page.failedCounts.byTopic.keys()].filter((n) => !this.model.names.has(n));
+    let names = [...destroyed, ...this.model.names];
+    const all = names.length;
+    if (want) names = names.filter((n) => matches(`${n} ${plain(n)}`));
+    const { rates } = this.page;
+    const trouble = (n, f = rates.topics.get(n)) => ((f?.failing ?? 0) + this.failedEvents(n) + Number(this.troubled.has(n))) * 1e9 + (f?.lost ?? 0) * 1e3 + (f?.queued ?? 0);
+    const of = (n) => order === 'rate' ? rates.rank(n) : trouble(n);
     if (order !== 'name') names = names.map((n) => [n, of(n)]).sort((a, b) => b[1] - a[1]).map(([n]) => n);
     this.list.show(names);
-    byID('topic-count').textContent = names.length === this.model.topics.length ? whole(names.length) : `${whole(names.length)} of ${whole(this.model.topics.length)}`;
+    byID('topic-count').textContent = names.length === all ? whole(all) : `${whole(names.length)} of ${whole(all)}`;
+  }
+
+  // inSight returns the topics whose figures are shown, most important first.
+  inSight() {
+    const name = this.selected;
+    const chosen = name === undefined ? [] : [name, ...this.model.into(name).filter((l) => !l.cluster).map((l) => l.from)];
+    return [...new Set([...chosen, ...this.graph.names(), ...this.list.seen()])];
   }
 
   // tick shows new rates.
   tick() {
     this.troubled = new Set(topicProblems(this.page.status).map((f) => f.topic));
-    if (byID('topic-order').value !== 'name') this.refill();
-    else this.list.paint();
+    this.refill();
     this.redraw();
     this.detail();
   }
@@ -95,6 +122,7 @@ export class Topics {
     this.selected = name;
     this.page.retitle();
     this.answer = this.clients = this.groups = undefined;
+    if (name !== undefined) fill(this.said);
     this.events.select(name);
     this.failed.select(name);
     this.trace.select(name);
@@ -110,7 +138,7 @@ export class Topics {
   async refresh() {
     const name = this.selected;
     if (name === undefined) return;
-    this.failed.poll(this.policy(name)?.durable ?? false, this.page.status?.problems.length > 0);
+    const others = [this.failed.poll(this.policy(name)?.durable ?? false, this.page.status?.problems.length > 0), this.trace.refresh()];
     let answer, clients, incoming = [], groups = [];
     try {
       [answer, clients, incoming] = (await Promise.all([
@@ -125,6 +153,7 @@ export class Topics {
     Object.assign(this, { answer, clients, groups });
     this.linkedFrom(incoming.filter((l) => l.cluster));
     this.detail();
+    await Promise.all(others);
   }
 
   policy(name) { return this.own?.topics.find((t) => t.name === name)?.policy; }
@@ -144,9 +173,9 @@ export class Topics {
     this.failed.draw();
     const changeable = on && name !== undefined && this.answer?.kind !== 'no_such_topic';
     if (!this.form || this.form.name !== name || this.form.changeable !== changeable) {
-      this.form = { name, changeable, said: el('p', { class: 'said', role: 'status' }) };
-      const changes = changeable ? [linkForm(name, this.page), destroyButton(name, this.page, this.form.said)] : [];
-      fill(byID('detail-form'), ...changes, this.form.said);
+      this.form = { name, changeable };
+      const changes = changeable ? [linkForm(name, this.page), destroyButton(name, this.page, this.said)] : [];
+      fill(byID('detail-form'), ...changes, this.said);
     }
     if (name === undefined) {
       patch(byID('detail-head'), el('h2', {}, 'All topics'), ...this.counters(this.page.rates.total));
@@ -160,9 +189,9 @@ export class Topics {
 
   // counters shows the figures of a topic or of all, which are also the legend of the charts below them.
   counters(f, name) {
-    const { topics, inflow, timeline } = this.page.rates, over = inflow.get(name);
-    if (name !== undefined && !topics.has(name) && topics.size >= countedTopics) {
-      return [el('p', { class: 'note' }, `Counters are collected for each node’s ${whole(countedTopics)} busiest topics. This is not one of them.`)];
+    const { rates } = this.page, { inflow, timeline } = rates, over = inflow.get(name);
+    if (name === undefined ? !f : !rates.counted(name)) {
+      return [el('p', { class: 'note' }, f?.partial ? 'The counters are unknown, because a node of an older release leaves this topic out.' : 'Loading counters …')];
     }
     return [el('dl', { class: 'facts counters' },
       ...fact('Published', 'incoming', whole(f.published), rate(f.rate)), ...f.arrived ? fact('From outside', 'incoming', whole(f.arrived)) : [],
@@ -179,6 +208,7 @@ export class Topics {
     const count = countText({ total: this.clients.total - groupCount, protocols });
     const out = this.model.out(name), into = this.model.into(name);
     return [
+      ...findingNotes(this.page.status, name),
       policyNote(this.policy(name)),
       ...this.queueGroups(),
       el('div', { class: 'bar' }, el('h3', {}, 'Subscribers ', el('span', { class: 'count' }, count)),
@@ -212,12 +242,12 @@ export class Topics {
   jump(name) { return el('button', { type: 'button', class: 'link', 'data-key': 'to ' + name, onclick: () => this.select(name, true) }, called(name)); }
 
   link(l, told) {
-    const r = this.page.rates.link(l);
+    const r = this.page.rates.link(l), forwarded = r.forwarded || (told?.forwarded ?? r.forwarded);
     return el('div', { class: 'item' },
       el('p', {}, l.remote ? called(l.to) : this.jump(l.to), l.remote ? el('span', { class: 'tag' }, l.remote) : null, ` cost ${l.cost} `,
-        el('span', { class: 'rate' }, rate(r.rate)), this.page.editing ? el('button', { type: 'button', class: 'small', 'data-key': `unlink ${l.key} ${l.cost}`, onclick: () => unlink(l, this.page, this.form.said) }, 'Unlink') : null),
+        el('span', { class: 'rate' }, rate(r.rate)), this.page.editing ? el('button', { type: 'button', class: 'small', 'data-key': `unlink ${l.key} ${l.cost}`, onclick: () => unlink(l, this.page, this.said) }, 'Unlink') : null),
       l.at ? el('p', { class: 'note' }, `at ${plain(l.at)}`) : null,
-      el('p', { class: 'note' }, `${whole(r.forwarded || (told?.forwarded ?? 0))} events forwarded`),
+      forwarded === undefined ? null : el('p', { class: 'note' }, `${plural(forwarded, 'event')} forwarded`),
       told?.state ? state(told, this.page.status?.node) : null);
   }
 }

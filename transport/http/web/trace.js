@@ -1,11 +1,11 @@
 // @ts-check
 // The trace of an event on the selected topic: a predicted one, or the next real one.
 
-import { look } from './api.js';
+import { isDenial, look } from './api.js';
 import { el, plain, write } from './dom.js';
 import { linkKey } from './rates.js';
 import { readLines } from './stream.js';
-import { element, errorText, invalidCost, parseCost } from './view.js';
+import { element, errorText, invalidCost, parseCost, patch } from './view.js';
 
 /**
  * @typedef {{topic: string, cost: number, why: string[], links: {to: string, remote?: string, passes: boolean}[],
@@ -21,6 +21,8 @@ export class Trace {
   #topic;
   /** Cancels the request in flight. */
   #request = new AbortController();
+  /** @type {number | undefined} The cost of the prediction that is shown. */
+  #predicted;
   #output = element('event-traced', HTMLElement);
   #clear = element('trace-clear', HTMLButtonElement);
   #page;
@@ -35,7 +37,12 @@ export class Trace {
     this.#draw = draw;
     element('event-trace', HTMLFormElement).addEventListener('submit', (e) => {
       e.preventDefault();
-      this.#run((topic, signal) => this.#predict(topic, signal));
+      const cost = parseCost(element('trace-cost', HTMLInputElement).value);
+      this.#run(async () => {
+        this.#predicted = cost;
+        if (cost === undefined) this.#output.replaceChildren(el('p', { class: 'bad' }, invalidCost));
+        await this.refresh();
+      });
     });
     element('trace-next', HTMLButtonElement).addEventListener('click', () => {
       this.#run((topic, signal) => this.#next(topic, signal));
@@ -50,6 +57,7 @@ export class Trace {
   select(topic) {
     this.#request.abort();
     this.#topic = topic;
+    this.#predicted = undefined;
     this.#clear.hidden = true;
     this.#output.replaceChildren(el('p', { class: 'note' },
       'Predict the path of an event with this cost, or follow the next real one. The graph shows the result.'));
@@ -72,17 +80,24 @@ export class Trace {
     }
   }
 
-  /**
-   * @param {string} topic
-   * @param {AbortSignal} signal
-   */
-  async #predict(topic, signal) {
-    const cost = parseCost(element('trace-cost', HTMLInputElement).value);
-    if (cost === undefined) return this.#output.replaceChildren(el('p', { class: 'bad' }, invalidCost));
-    const { data } = await look('/v1/trace/topic', { topic, cost });
-    if (signal.aborted) return;
-    this.#output.replaceChildren();
-    this.#show(data);
+  /** Repeats the prediction that is shown, so that it follows the links and the subscribers. */
+  async refresh() {
+    const { signal } = this.#request, cost = this.#predicted;
+    if (cost === undefined) return;
+    try {
+      const { data } = await look('/v1/trace/topic', { topic: this.#topic, cost });
+      if (!signal.aborted) patch(this.#output, ...this.#show(data));
+    } catch (error) {
+      if (signal.aborted) return;
+      if (isDenial(error)) this.#predicted = undefined;
+      patch(this.#output, el('p', { class: 'bad' }, plain(errorText(error))));
+      this.#draw();
+    }
+  }
+
+  /** Removes the marks of a real event from the graph, whose links are no longer those that the event took. */
+  linksChanged() {
+    if (this.#predicted === undefined) this.#draw();
   }
 
   /**
@@ -102,20 +117,23 @@ export class Trace {
       }
       if (!line.event) return;
       status.remove();
-      this.#show(line.event);
+      this.#output.append(...this.#show(line.event));
     });
   }
 
-  /** @param {Report} report */
+  /**
+   * Marks the links of a trace on the graph, and returns its lines.
+   * @param {Report} report
+   */
   #show({ topic, cost, why, links, incoming = [] }) {
     const lines = why.slice(0, shownLines)
       .map((text) => el('p', { class: text.startsWith(' ') ? 'hop indented' : 'hop' }, plain(text.trimStart())));
     if (why.length > shownLines) lines.push(el('p', { class: 'note' }, `and ${why.length - shownLines} more lines`));
-    this.#output.append(...lines);
     /** @type {Hops} */
     const hops = new Map();
     for (const l of incoming) hops.set(linkKey(l.from, l.to), l.cost === 0 || cost <= l.cost);
     for (const l of links) hops.set(linkKey(topic, l.to, l.remote), l.passes);
     this.#draw(hops);
+    return lines;
   }
 }

@@ -1,7 +1,8 @@
 // @ts-check
 // The topics that have a problem, for the marks in the list and the links in the banner.
 
-import { look, Refused } from './api.js';
+import { isDenial, look } from './api.js';
+import { withCommands } from './commands.js';
 import { el, plural, short } from './dom.js';
 
 const linkedMost = 5; // topics in one line of the banner
@@ -19,6 +20,16 @@ const linkedMost = 5; // topics in one line of the banner
 export const topicProblems = (status) => status?.findings?.filter((f) => !f.warning && f.topic !== undefined) ?? [];
 
 /**
+ * Shows the problems and warnings about a topic, such as a refused worker. Its failed events have their own list.
+ * @param {Status | undefined} status
+ * @param {string} topic
+ */
+export function findingNotes(status, topic) {
+  const findings = status?.findings?.filter((f) => f.topic === topic && f.code !== 'events_failed') ?? [];
+  return findings.map((f) => el('p', { class: f.warning ? 'finding warn' : 'finding bad' }, ...withCommands(f.text)));
+}
+
+/**
  * Reports whether any topic can have failed events. A problem without a code may be about them.
  * @param {Status} status
  */
@@ -27,7 +38,7 @@ function mayHaveFailed({ problems, findings }) {
   return findings.some((f) => !f.warning && (f.code === undefined || f.code === 'events_failed'));
 }
 
-/** FailedCounts has the number of failed events of each topic. It belongs to one token. */
+/** FailedCounts has the number of failed events of each topic. */
 export class FailedCounts {
   /** @type {Map<string, number>} */
   byTopic = new Map();
@@ -36,8 +47,7 @@ export class FailedCounts {
   #possible = false;
 
   /**
-   * Updates the counts. It waits for all nodes, so a poll of the page should not wait for it. A denied request is not
-   * repeated, because nodes log it.
+   * Updates the counts. It waits for all nodes, so a poll of the page should not wait for it.
    * @param {Status} status
    */
   async poll(status) {
@@ -54,7 +64,7 @@ export class FailedCounts {
         if (topic !== undefined) this.byTopic.set(topic, (this.byTopic.get(topic) ?? 0) + events);
       }
     } catch (error) {
-      this.#denied = error instanceof Refused && [401, 403].includes(error.status);
+      this.#denied = isDenial(error);
     } finally {
       this.#polling = false;
     }
@@ -63,11 +73,9 @@ export class FailedCounts {
   /**
    * Returns the texts of the problems that the banner's line about failed events stands for.
    * @param {Status | undefined} status
-   * @param {(topic: string) => boolean} exists
    */
-  covered(status, exists) {
-    const isCounted = (/** @type {string} */ topic) => this.byTopic.has(topic) && exists(topic);
-    const problems = topicProblems(status).filter((f) => f.code === 'events_failed' && isCounted(f.topic ?? ''));
+  covered(status) {
+    const problems = topicProblems(status).filter((f) => f.code === 'events_failed' && this.byTopic.has(f.topic ?? ''));
     return new Set(problems.map((f) => f.text));
   }
 }

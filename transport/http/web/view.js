@@ -9,6 +9,7 @@ import { Refused } from './api.js';
  * @property {boolean} editing Whether "Make changes" is on.
  * @property {(view: string, name?: string, replace?: boolean) => void} remember Stores the view in the URL.
  * @property {(error: unknown) => void} refused Opens the token dialog if the error calls for a token.
+ * @property {() => Promise<void>} now Polls the node at once.
  * @property {{model: {names: Set<string>}}} topics
  */
 
@@ -49,6 +50,20 @@ export function patch(parent, ...children) {
  * @param {unknown} error
  */
 export const errorText = (error) => error instanceof Refused ? error.words : String(error);
+
+/**
+ * Returns a function that reports whether a text has each word of a search, whatever their case and accents.
+ * @param {string} search
+ * @returns {(text: string) => boolean}
+ */
+export function matcher(search) {
+  const fold = (/** @type {string} */ text) => text.normalize('NFD').replace(/[\u0300-\u036f]/g, '').toLowerCase();
+  const words = fold(search).split(/\s+/).filter(Boolean);
+  return (text) => {
+    const folded = fold(text);
+    return words.every((word) => folded.includes(word));
+  };
+}
 
 /**
  * Parses a cost. Empty text is 0, and anything but a 32-bit integer is undefined.

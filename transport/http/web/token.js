@@ -1,0 +1,42 @@
+// @ts-check
+// The token dialog. A new token reloads the page, so that no stream, response or data of the old one can remain.
+
+import { token, useToken } from './api.js';
+import { write } from './dom.js';
+import { element } from './view.js';
+
+const dialog = element('token-dialog', HTMLDialogElement);
+const input = element('token-text', HTMLInputElement);
+const editing = element('edit', HTMLInputElement);
+
+/** The fields whose text outlasts the reload. Only the user writes to them. */
+const drafts = /** @type {HTMLInputElement[]} */ ([...document.querySelectorAll('[data-draft]')]);
+
+export function askForToken() {
+  if (dialog.open) return;
+  input.value = token();
+  dialog.returnValue = '';
+  dialog.showModal();
+}
+
+/** Makes the dialog work, and reports whether it has caused this load of the page. */
+export function tokenDialog() {
+  const button = element('token', HTMLButtonElement);
+  write(button, token() === '' ? 'Token …' : 'Token ✓');
+  button.addEventListener('click', askForToken);
+  dialog.addEventListener('close', () => {
+    const text = input.value.trim();
+    if (dialog.returnValue !== 'use' || text === token()) return;
+    useToken(text);
+    document.body.hidden = true; // the old page stays in sight while the node is slow to respond
+    history.replaceState({ editing: editing.checked, drafts: drafts.map((field) => field.value) }, '');
+    location.reload();
+  });
+
+  const kept = history.state;
+  if (!kept) return false;
+  history.replaceState(null, '');
+  editing.checked = kept.editing;
+  for (const [i, field] of drafts.entries()) field.value = kept.drafts[i] ?? '';
+  return true;
+}
