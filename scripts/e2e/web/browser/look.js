@@ -4,7 +4,7 @@
 
 const path = require('node:path');
 const { chromium } = require('playwright-core');
-const stories = { ...require('./stories'), ...require('./traffic'), ...require('./manage') };
+const stories = { ...require('./stories'), ...require('./traffic'), ...require('./manage'), ...require('./changes'), ...require('./present') };
 
 const [story, url, shots, facts] = process.argv.slice(2);
 
@@ -48,7 +48,6 @@ class Visit {
     page.expected = expected; // what the console may say
     page.on('pageerror', (e) => page.wrong.push('error in the page: ' + e.stack));
     page.on('console', (m) => {
-      if (m.location().url.includes('/v1/history')) return; // the page asks whether the node has that call
       if (m.type() === 'error' && !page.expected.some((x) => m.text().includes(x))) page.wrong.push('console: ' + m.text());
     });
     page.on('dialog', (d) => {

@@ -3,7 +3,7 @@
 'use strict';
 
 const assert = require('node:assert');
-const { good, holds, tab } = require('./stories');
+const { good, holds, tab, useToken } = require('./stories');
 
 /**
  * @typedef {import('./traffic').Page} Page
@@ -17,15 +17,6 @@ const { good, holds, tab } = require('./stories');
 const button = (within, name) => within.getByRole('button', { name, exact: true });
 
 /**
- * @param {Page} page
- * @param {string} token
- */
-async function useToken(page, token) {
-  await page.locator('#token-dialog input').fill(token);
-  await button(page, 'Apply').click();
-}
-
-/**
  * Clicks a button, answers its question, and returns the question.
  * @param {Page} page
  * @param {string} name
@@ -37,6 +28,9 @@ async function answer(page, name, agree) {
   page.agree = undefined;
   return dialog.message();
 }
+
+exports.answer = answer;
+exports.button = button;
 
 /** @param {Visit} visit */
 exports.backAndForward = async (visit) => {
@@ -193,7 +187,6 @@ exports.failedEvents = async (visit, { markup, reader, manager, owner }) => {
     await good(page, `failed events at ${width}`);
   }
 
-  await page.locator('#token').click();
   await useToken(page, reader);
   await holds(page, '#failed', 'Permission denied');
   assert.equal(await page.locator('#failed .item, #failed .event').count(), 0, 'left from the previous token');
@@ -202,20 +195,18 @@ exports.failedEvents = async (visit, { markup, reader, manager, owner }) => {
   await holds(page, '#detail-form', 'Permission denied');
   await visit.shot(page, 'failed-denied');
 
-  await page.locator('#token').click();
   await useToken(page, manager);
   await button(billing, 'Show').click();
   await holds(page, '#failed-said', 'Permission denied', 'subscribe');
   await button(billing, 'Replay').click();
   await holds(page, '#failed-said', 'publish', 'Permission denied');
 
-  await page.locator('#token').click();
   await useToken(page, owner);
   await button(billing, 'Replay').click();
-  await holds(page, '#failed', 'Replayed 2 events.', 'Failed events 2');
+  await holds(page, '#failed', 'Replayed 2 events for “billing” on node n1.', 'Failed events 2');
   assert.match(await answer(page, 'Discard', false), /− 2 failed events for “<i>shipping” on node n1/);
   await answer(page, 'Discard', true);
-  await holds(page, '#failed', 'Discarded 2 events.', 'Failed events 0');
+  await holds(page, '#failed', 'Discarded 2 events for “<i>shipping”', 'Failed events 0');
   await holds(page, '#detail-body', '2 delivered');
   await failedLine(page).waitFor({ state: 'detached' });
   await page.locator('#topic-list .row', { hasText: 'failed' }).waitFor({ state: 'detached' });

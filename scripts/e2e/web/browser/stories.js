@@ -34,13 +34,21 @@ async function inTurn(...stories) {
   await Promise.all([teller(), teller()]);
 }
 
+// useToken applies another token, and waits for the page that it loads.
+async function useToken(page, token) {
+  await page.locator('#token').dispatchEvent('click'); // the dialog may be open already
+  await page.locator('#token-dialog input').fill(token);
+  await Promise.all([page.waitForEvent('load'), page.getByRole('button', { name: 'Apply' }).click()]);
+}
+
+exports.useToken = useToken;
 exports.good = good;
 exports.holds = holds;
 exports.tab = tab;
 
 // page: one of everything.
 exports.page = async (visit, facts) => {
-  await inTurn(...sizes.filter((s) => facts.sizes.includes(s.name)).map((s) => () => everyView(visit, facts, s)), () => drawn(visit, facts), () => names(visit, facts), () => shapes(visit), () => keys(visit), () => rights(visit), () => alone(visit), () => crowd(visit));
+  await inTurn(...sizes.filter((s) => facts.sizes.includes(s.name)).map((s) => () => everyView(visit, facts, s)), () => drawn(visit, facts), () => names(visit, facts), () => shapes(visit), () => keys(visit), () => rights(visit), () => alone(visit, facts), () => crowd(visit));
   await changes(visit);
 };
 
@@ -298,13 +306,14 @@ async function back(visit, page) {
   await tab(page, 'History');
   const rows = page.locator('#history-list tbody tr'), said = '#revert .said';
   const change = (method, path, body) => page.evaluate(([method, path, body]) => fetch(path, { method, body }), [method, path, body]);
-  await holds(page, '#history-list', 'Revert to here');
-  const index = await rows.first().locator('td').first().textContent();
+  await holds(page, '#history-list', 'Undo this');
   await change('POST', '/v1/topics', '{"name":"a mistake"}');
   await change('POST', '/v1/links', '{"from":"fresh","to":"a mistake","cost":3}');
   await change('POST', '/v1/meids', '{"owner":"10.0.2.1:38000","meids":["mistaken"]}');
   await holds(page, '#history-list', 'mistaken');
-  await rows.filter({ hasText: new RegExp('^' + index) }).getByRole('button').click();
+  const mistake = rows.filter({ hasText: /create "a mistake"/ });
+  const index = String(await mistake.locator('td').first().textContent() - 1);
+  await mistake.getByRole('button').click();
   await holds(page, said, `Reverting to index ${index}`, '− topic “a mistake”', '− mme_ar|10.0.2.1:38000|', 'mistaken');
   await visit.shot(page, 'revert');
   await good(page, 'what would come back');
@@ -347,8 +356,7 @@ async function rights(visit) {
   await holds(page, '#create', 'A token is required');
   await visit.shot(page, 'token');
   await good(page, 'token');
-  await page.locator('#token-dialog input').fill('secret');
-  await page.getByRole('button', { name: 'Apply' }).click();
+  await useToken(page, 'secret');
   answer = 403;
   await create.click();
   await holds(page, '#create', 'Permission denied: role operate is needed');
@@ -366,16 +374,14 @@ async function rights(visit) {
 exports.tokens = async (visit, { reader, root, team }) => {
   const page = await visit.open();
   page.expected = ['401', '403'];
-  const use = async (token) => {
-    if (!await page.locator('#token-dialog').isVisible()) await page.locator('#token').click();
-    await page.locator('#token-dialog input').fill(token);
-    await page.getByRole('button', { name: 'Apply' }).click();
-  };
+  const use = (token) => useToken(page, token);
   const create = page.getByRole('button', { name: 'Create' });
   await page.locator('#token-dialog').waitFor();
   await holds(page, '#problems', 'A token is required');
   await use('nonsense');
   await holds(page, '#problems', 'The token was rejected');
+  await use('“curly”');
+  await holds(page, '#problems', 'The token was rejected: it has an invalid character');
   await use(reader);
   await holds(page, '#topic-list', 'there');
   await holds(page, '#problems', 'No problems.');
@@ -391,6 +397,7 @@ exports.tokens = async (visit, { reader, root, team }) => {
   await tab(page, 'Access');
   await holds(page, '#access', 'token:team');
   await holds(page, '#access', 'The access default is allow.');
+  assert.doesNotMatch(await page.locator('#access').textContent(), /\(empty\)/);
   await good(page, 'access');
   await tab(page, 'Topics');
 
@@ -414,20 +421,19 @@ exports.tokens = async (visit, { reader, root, team }) => {
   await visit.done(page);
 };
 
-// alone: figures of several nodes, of which one does not answer; a node without a history; and the page when its node is gone.
-async function alone(visit) {
+// alone: figures of several nodes, of which one does not answer; and the page when its node is gone.
+async function alone(visit, facts) {
   const page = await visit.open();
   page.expected = ['404', 'ERR_FAILED', 'Failed to load'];
   let published = 0;
   await page.route('**/v1/top*', (route) => route.fulfill({ json: { node: 'n1', nodes: ['n1', 'n2'], missing: ['n3'], topics: [{ name: 'berlin', published: published += 9000, arrived: 0, offered: 0, delivered: 0, dropped: 0, queued: 0, failing: 0 }] } }));
-  await page.route('**/v1/history*', (route) => route.fulfill({ status: 404, contentType: 'application/json', body: '{"error":{"kind":"not_found","message":"no call"}}' }));
   await page.reload();
   await holds(page, '#topic-list', 'archive');
-  assert.ok(await page.getByRole('tab', { name: 'History' }).isHidden());
   await holds(page, '#graph-note', 'Rates from n1, n2.', 'n3 did not answer.');
   await page.waitForFunction(() => [...document.querySelectorAll('#topic-list .row')].some((r) => /berlin.*k\/s/.test(r.textContent)));
   await page.route('**/v1/status*', (route) => route.abort());
   await holds(page, '#problems', 'This node is not responding.', 'old.');
+  assert.equal(await page.locator('#problems').getByRole('link', { name: 'n2' }).getAttribute('href'), `http://${facts.follower}/`);
   await page.unroute('**/v1/status*');
   await page.route('**/v1/status*', async (route) => {
     const answer = await (await route.fetch()).json();

@@ -8,7 +8,7 @@ const { good, holds, tab } = require('./stories');
 /**
  * @typedef {import('playwright-core').Page & {agree?: boolean, expected: string[]}} Page
  * @typedef {{open(options: object): Promise<Page>, shot(page: Page, name: string, fullPage?: boolean): Promise<void>,
- *   done(page: Page): Promise<void>}} Visit
+ *   done(page: Page): Promise<void>, url: string}} Visit
  */
 
 const screen = { width: 1440, height: 900 };
