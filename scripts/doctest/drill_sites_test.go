@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"floe/scripts/floetest/needs"
@@ -225,37 +224,45 @@ func (c *company) startWorker(readings []*source) {
 	c.write("worker.mjs", blockIn(c.t, "sites.md", "js"))
 	c.run("ln -s " + filepath.Join(scripts, "js", "node_modules") + " node_modules")
 	worker := &backgroundCommand{line: page.quote("node worker.mjs")}
+	events := c.printedBy(worker)
 	for _, s := range readings {
-		s.expectAt("the worker", func() []peers.Event { return c.printedBy(worker) })
+		s.expectAt("the worker", events)
 	}
 	c.letTrafficRun(messagesPerSecond)
 	c.start(worker)
 	c.judge("start the worker", reordered)
 }
 
-// printedBy returns the events that the worker has printed. Each must be the JSON of a call of Peer.Events.count.
-func (c *company) printedBy(worker *backgroundCommand) (events []peers.Event) {
-	if worker.outputPath == "" {
-		return nil
+// printedBy returns the receiver for a worker, which need not run yet.
+func (c *company) printedBy(worker *backgroundCommand) receiver {
+	var events []peers.Event
+	parsed := 0 // bytes
+	return func() []peers.Event {
+		if worker.outputPath == "" {
+			return nil
+		}
+		for line := range strings.Lines(read(c.t, worker.outputPath)[parsed:]) {
+			if strings.HasSuffix(line, "\n") {
+				events = append(events, c.parseReading(line))
+				parsed += len(line)
+			}
+		}
+		return events
 	}
-	for line := range strings.Lines(read(c.t, worker.outputPath)) {
-		if !strings.HasSuffix(line, "\n") {
-			break
-		}
-		var args struct {
-			Number string
-			Body   []byte
-		}
-		text, isCount := strings.CutPrefix(line, "count ")
-		if err := json.Unmarshal([]byte(text), &args); !isCount || err != nil || len(args.Body) < 14 {
-			c.t.Fatalf("the worker printed %q\n%s", line, c.logs())
-		}
-		number, err := strconv.Atoi(args.Number)
-		c.must(err)
-		publisher := int(binary.LittleEndian.Uint16(args.Body[12:])) // see peers/cpp/event.h
-		events = append(events, peers.Event{Topic: "plant.readings", Ours: true, Publisher: publisher, Seq: number})
+}
+
+// parseReading parses a line of the worker, which must be the JSON of a call of Peer.Events.count.
+func (c *company) parseReading(line string) peers.Event {
+	var args struct {
+		Number int `json:",string"`
+		Body   []byte
 	}
-	return events
+	text, isCount := strings.CutPrefix(line, "count ")
+	if err := json.Unmarshal([]byte(text), &args); !isCount || err != nil || len(args.Body) < 14 {
+		c.t.Fatalf("the worker printed %q\n%s", line, c.logs())
+	}
+	publisher := int(binary.LittleEndian.Uint16(args.Body[12:])) // see peers/cpp/event.h
+	return peers.Event{Topic: "plant.readings", Ours: true, Publisher: publisher, Seq: args.Number}
 }
 
 // cutLine isolates a plant until both ends report their links as down. The jobs of the other sites keep working.

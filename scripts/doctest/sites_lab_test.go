@@ -125,10 +125,10 @@ func (c *company) service(s site) peers.Service {
 // receiver returns all events that a program has received so far.
 type receiver func() []peers.Event
 
-// subscribe starts a stock Ice subscriber at a site. It uses IceStorm's default QoS, apart from the order.
+// subscribe starts a stock Ice subscriber at a site. With the default QoS, its first failure would remove it.
 func (c *company) subscribe(s site, topic string) (events receiver) {
 	c.on(s.programs, func() {
-		events = peers.Subscribe(c.t, c.service(s), peers.CPP, topic, "--mode", "ordered", "--endpoints", "tcp -h "+s.programs.Host).Events
+		events = peers.Subscribe(c.t, c.service(s), peers.CPP, topic, "--mode", "twoway", "--endpoints", "tcp -h "+s.programs.Host).Events
 	})
 	return events
 }
@@ -166,7 +166,7 @@ func (s *source) resume() {
 	s.c.on(s.at.programs, func() {
 		s.runs = append(s.runs, peers.StartPublisher(s.c.t, s.c.service(s.at), peers.CPP, s.topic, "--op", "count", "--each", "--keep-going",
 			"--timeout", "60000", "--publisher", strconv.Itoa(s.id), "--rate", strconv.Itoa(siteRate),
-			"--count", strconv.Itoa(600*siteRate), "--seq-start", strconv.Itoa(len(s.answers()))))
+			"--count", "0", "--seq-start", strconv.Itoa(len(s.answers()))))
 	})
 	for _, f := range s.flows {
 		if !slices.Contains(s.c.flows, f) {

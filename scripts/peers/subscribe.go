@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -14,6 +15,10 @@ type Subscriber struct {
 	*Process
 	// Endpoints holds the Ice endpoints on which the subscriber listens.
 	Endpoints string
+
+	parsing sync.Mutex
+	events  []Event // those in the first parsed lines, so that polling stays cheap
+	parsed  int
 }
 
 // Subscribe starts a subscriber and waits until it has subscribed. topic may be a comma-separated list. args are passed
@@ -30,8 +35,10 @@ func Subscribe(t testing.TB, s Service, l Language, topic string, args ...string
 // Events returns the events printed so far.
 func (s *Subscriber) Events() []Event {
 	s.t.Helper()
-	var out []Event
-	for _, line := range s.Lines() {
+	s.parsing.Lock()
+	defer s.parsing.Unlock()
+	for _, line := range s.Lines()[s.parsed:] {
+		s.parsed++
 		if !strings.HasPrefix(line, "event ") {
 			continue
 		}
@@ -39,9 +46,9 @@ func (s *Subscriber) Events() []Event {
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		out = append(out, e)
+		s.events = append(s.events, e)
 	}
-	return out
+	return slices.Clone(s.events)
 }
 
 // WaitEvents waits, like [Process.WaitFor], until at least n events have arrived, and returns all of them.
