@@ -21,7 +21,7 @@ import { patch } from './view.js';
 const every = 2000; // milliseconds between two questions
 const many = 1000; // of what is asked for each time; more are only every so many times:
 const seldom = 5;
-const pausePerItem = 0.3; // milliseconds; 30 s for 100,000 topics
+const pausePerItem = 0.6; // milliseconds; a minute for 100,000 topics
 const queryLength = 6000; // nginx refuses a request line over 8 KiB
 
 const views = ['topics', 'clients', 'routes', 'apps', 'nodes', 'access', 'history'];
