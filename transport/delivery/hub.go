@@ -124,6 +124,7 @@ type Hub struct {
 	taps     []Tap
 	sink     bundlingSink
 	topics   sync.Map // topics.ID -> *Topic
+	used     usedTopics
 	names    nameCache
 
 	idPrefix     string // random; see stamp
@@ -209,11 +210,14 @@ func (h *Hub) handle(t *topics.Topic) *Topic {
 func (h *Hub) addTopic(t *topics.Topic) *Topic {
 	fresh := &Topic{hub: h, id: t.ID, name: strings.Clone(t.Name)}
 	known, found := h.topics.LoadOrStore(t.ID, fresh)
-	if !found || known.(*Topic).name == t.Name {
+	if found && known.(*Topic).name == t.Name {
 		return known.(*Topic)
 	}
-	// The id now belongs to another name, which means that this node has joined another cluster.
-	h.topics.Store(t.ID, fresh)
+	if found { // the id now belongs to another name, which means that this node has joined another cluster
+		h.topics.Store(t.ID, fresh)
+		h.used.remove(map[*Topic]bool{known.(*Topic): true})
+	}
+	h.used.add(fresh)
 	return fresh
 }
 
@@ -295,18 +299,20 @@ func (h *Hub) pruneAfterChanges(ctx context.Context) {
 // pruneTopics deletes the handles of destroyed topics, and the fan-outs for earlier graphs. Otherwise each quiet topic
 // would keep the graph of its last event in memory.
 func (h *Hub) pruneTopics(v *fsm.View) {
-	h.topics.Range(func(id, handle any) bool {
-		t := handle.(*Topic)
+	destroyed := map[*Topic]bool{}
+	for _, t := range h.used.all() {
 		if f := t.fanout.Load(); f != nil && f.graph != v.Graph {
 			t.fanout.CompareAndSwap(f, nil)
 		}
 
-		if _, open := h.open[t]; !open && v.Graph.ByID(id.(topics.ID)) == nil {
-			h.topics.CompareAndDelete(id, t)
+		_, exists := v.Graph.Name(t.id)
+		if _, open := h.open[t]; !open && !exists {
+			h.topics.CompareAndDelete(t.id, t)
 			h.goneIncoming += t.published.total.Load() + t.arrived.total.Load()
+			destroyed[t] = true
 		}
-		return true
-	})
+	}
+	h.used.remove(destroyed)
 }
 
 func (h *Hub) closeAll() {

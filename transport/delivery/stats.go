@@ -65,11 +65,7 @@ func (h *Hub) Stats() Stats {
 	defer h.mu.Unlock()
 	s := Stats{Total: h.gone, Incoming: h.goneIncoming}
 	now := h.budget.Now()
-	var used []*Topic
-	h.topics.Range(func(_, t any) bool {
-		used = append(used, t.(*Topic))
-		return true
-	})
+	used := slices.Clone(h.used.all())
 	slices.SortFunc(used, func(a, b *Topic) int { return cmp.Compare(a.name, b.name) })
 	s.Topics = slices.Grow(s.Topics, len(used))
 	for _, t := range used {

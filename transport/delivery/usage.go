@@ -2,6 +2,8 @@ package delivery
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -64,6 +66,35 @@ func (m *meter) recent(period uint32) uint64 {
 	return uint64(uint32(m.total.Load()) - since)
 }
 
+// usedTopics lists the values of Hub.topics in the order of their creation. That is roughly their order in memory, which
+// makes visiting 100,000 of them many times faster than in the order of the map.
+type usedTopics struct {
+	mu   sync.Mutex
+	list []*Topic // its elements never change
+}
+
+// all returns a list that the caller must not modify.
+func (u *usedTopics) all() []*Topic {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.list
+}
+
+func (u *usedTopics) add(t *Topic) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.list = append(u.list, t)
+}
+
+func (u *usedTopics) remove(gone map[*Topic]bool) {
+	if len(gone) == 0 {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.list = slices.DeleteFunc(slices.Clone(u.list), func(t *Topic) bool { return gone[t] })
+}
+
 // Usage says how busy a topic is on this node.
 type Usage struct {
 	ID   topics.ID
@@ -88,44 +119,42 @@ func (h *Hub) EachUsage(visit func(*Usage)) (total Counts, incoming uint64) {
 	total, incoming = h.gone, h.goneIncoming
 
 	var u Usage
-	h.topics.Range(func(_, handle any) bool {
-		t := handle.(*Topic)
+	for _, t := range h.used.all() {
 		u = Usage{ID: t.id, Name: t.name, Incoming: t.published.total.Load() + t.arrived.total.Load()}
 		u.Recent = t.published.recent(period) + t.arrived.recent(period) + linked[t.id]
 		if last := max(t.published.period.Load(), t.arrived.period.Load()); u.Recent == 0 && last < period {
 			u.Idle = time.Duration(period-last) * usagePeriod
 		}
-		for _, r := range t.receivers {
-			u.Counts.add(r.currentCounts())
-		}
-		total.add(u.Counts)
 		incoming += u.Incoming
 
+		if len(t.receivers) > 0 {
+			for _, r := range t.receivers {
+				u.Counts.add(r.currentCounts())
+			}
+			total.add(u.Counts)
+		}
 		if t.gone != nil { // h.gone includes it
 			u.Counts.add(*t.gone)
 		}
 		visit(&u)
-		return true
-	})
+	}
 	return total, incoming
 }
 
 // recentOverLinks counts the recent events that have crossed links within the cluster, by target. h.mu must be held.
 func (h *Hub) recentOverLinks(period uint32) map[topics.ID]uint64 {
 	graph, linked := h.cluster.View().Graph, map[topics.ID]uint64{}
-	for id, handles := range h.removals.handles {
-		for _, t := range handles {
-			if len(t.passed) == 0 || t.published.recent(period) == 0 {
-				continue
-			}
-			source := graph.ByID(id)
-			if source == nil {
-				continue
-			}
-			for _, l := range source.Links {
-				if passed := t.passed[l.Serial]; passed != nil && l.Remote == nil {
-					linked[l.To] += passed.recent(period)
-				}
+	for _, t := range h.used.all() {
+		if t.published.recent(period) == 0 || len(t.passed) == 0 {
+			continue
+		}
+		source := graph.ByID(t.id)
+		if source == nil {
+			continue
+		}
+		for _, l := range source.Links {
+			if passed := t.passed[l.Serial]; passed != nil && l.Remote == nil {
+				linked[l.To] += passed.recent(period)
 			}
 		}
 	}

@@ -386,7 +386,7 @@ type natives struct{}
 
 func (natives) Interest(topics.ID) (int, []string) { return 2, []string{"n2"} }
 
-func (natives) ByTopic() map[topics.ID]delivery.Counts {
+func (natives) ByTopic(...topics.ID) map[topics.ID]delivery.Counts {
 	return map[topics.ID]delivery.Counts{1: {Offered: 3, Delivered: 2, Queued: 1}, 2: {Offered: 4, Delivered: 4}}
 }
 

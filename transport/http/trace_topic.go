@@ -29,8 +29,8 @@ const (
 type Natives interface {
 	// Interest returns the number of this node's subscribers to a topic, and the ids of the other nodes that have any.
 	Interest(topic topics.ID) (here int, nodes []string)
-	// ByTopic sums the counters of this node's subscribers by topic. The caller owns the map.
-	ByTopic() map[topics.ID]delivery.Counts
+	// ByTopic sums the counters of this node's subscribers by topic, for the given topics or for all. The caller owns the map.
+	ByTopic(ids ...topics.ID) map[topics.ID]delivery.Counts
 }
 
 // traceService explains the paths of hypothetical and real events and messages.

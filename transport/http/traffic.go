@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"floe/fsm"
+	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/http/top"
@@ -24,13 +25,15 @@ type trafficService struct {
 func (s *trafficService) traffic(ctx context.Context, r *http.Request) (api.Traffic, error) {
 	out := api.Traffic{Node: s.replica.node.ID(), Topics: []api.TopicTraffic{}}
 	named, v := map[string]bool{}, s.replica.View().VisibleTo(permissionsIn(ctx))
+	var ids []topics.ID
 	for _, name := range r.URL.Query()["topic"] {
 		if v.Graph.ID(name) == 0 {
 			return api.Traffic{}, noTopic(name)
 		}
 		named[name] = true
+		ids = append(ids, v.Graph.ID(name))
 	}
-	out.Topics = nonNil(slices.DeleteFunc(allTraffic(v, s.statsOf(v, named), s.natives),
+	out.Topics = nonNil(slices.DeleteFunc(allTraffic(v, s.statsOf(v, named), s.natives.ByTopic(ids...)),
 		func(t api.TopicTraffic) bool { return len(named) > 0 && !named[t.Name] }))
 	return out, nil
 }
@@ -51,8 +54,7 @@ func (s *trafficService) statsOf(v *fsm.View, named map[string]bool) (stats deli
 
 // allTraffic returns a node's counters for the existing topics, sorted by name. They include connection-scoped
 // subscribers.
-func allTraffic(v *fsm.View, stats delivery.Stats, natives Natives) (out []api.TopicTraffic) {
-	streams := natives.ByTopic()
+func allTraffic(v *fsm.View, stats delivery.Stats, streams map[topics.ID]delivery.Counts) (out []api.TopicTraffic) {
 	out = slices.Grow(out, len(stats.Topics))
 	add := func(counted delivery.TopicStats) {
 		if t := v.Graph.ByID(counted.ID); t != nil {

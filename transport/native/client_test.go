@@ -443,5 +443,8 @@ func TestRandomTopicIDReachesTheRightSubscriptionAndCounters(t *testing.T) {
 		if id <= topicMask || n2.ByTopic()[id].Delivered != 1 {
 			t.Errorf("id %d, counts %+v", id, n2.ByTopic())
 		}
+		if got := n2.ByTopic(id & topicMask); len(got) > 0 {
+			t.Errorf("another id with the same low bits has %+v", got)
+		}
 	})
 }

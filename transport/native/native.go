@@ -24,7 +24,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -341,39 +340,6 @@ func (n *Native) Stats() Stats {
 		s.Subscriptions += len(c.subs)
 	}
 	return s
-}
-
-// ByTopic returns the counters of this node's current and former subscribers, summed by topic. Subjects that name
-// no topic have the id 0.
-func (n *Native) ByTopic() map[topics.ID]delivery.Counts {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	all := maps.Clone(n.closed)
-	for s := range n.local {
-		s.queue.addTo(all)
-	}
-	for c := range n.clients {
-		c.queue.addTo(all)
-	}
-	return all
-}
-
-// EachTopic visits the counters that [Native.ByTopic] sums, without copying them. visit must not keep or modify them, or
-// call n.
-func (n *Native) EachTopic(visit func(topics.ID, *delivery.Counts)) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	var closed delivery.Counts
-	var id topics.ID
-	for id, closed = range n.closed {
-		visit(id, &closed)
-	}
-	for s := range n.local {
-		s.queue.eachTopic(visit)
-	}
-	for c := range n.clients {
-		c.queue.eachTopic(visit)
-	}
 }
 
 // notifyChanged wakes the goroutines that wait on n.changed. n.mu must be held.

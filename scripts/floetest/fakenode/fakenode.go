@@ -177,7 +177,7 @@ func (idle) Handover(_ context.Context, node string) api.Handover {
 }
 
 func (idle) Interest(topics.ID) (int, []string)                                  { return 0, nil }
-func (idle) ByTopic() map[topics.ID]delivery.Counts                              { return nil }
+func (idle) ByTopic(...topics.ID) map[topics.ID]delivery.Counts                  { return nil }
 func (idle) PassedOver(string) string                                            { return "" }
 func (idle) Trace(api.MessageFilter, int) http.MessageTrace                      { return idleTrace{} }
 func (idle) IDs() []string                                                       { return nil }

@@ -26,7 +26,7 @@ func compareRanks(a, b rank) int {
 	return cmp.Compare(a.id, b.id)
 }
 
-// ranking keeps the best [api.TopLimit] of the ranks that are added. The same rank may be added repeatedly.
+// ranking keeps the best [api.TopLimit] of the ranks that are added.
 type ranking struct {
 	kept []rank
 	// overflowed is set once a rank has been left out. kept then starts with api.TopLimit sorted ranks.
@@ -46,7 +46,6 @@ func (r *ranking) add(next rank) {
 // best returns the ranks in order.
 func (r *ranking) best() []rank {
 	slices.SortFunc(r.kept, compareRanks)
-	r.kept = slices.Compact(r.kept)
 	if len(r.kept) > api.TopLimit {
 		r.kept = r.kept[:api.TopLimit]
 		r.overflowed = true

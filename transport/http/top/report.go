@@ -7,6 +7,8 @@ package top
 
 import (
 	"cmp"
+	"iter"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -63,8 +65,12 @@ type Hub interface {
 
 // Streams counts the events of connection-scoped subscribers. *native.Native implements it.
 type Streams interface {
-	// EachTopic visits counters by topic, possibly several for one. Subjects that name no topic have the id 0.
-	EachTopic(visit func(topics.ID, *delivery.Counts))
+	// ByTopic returns the counters of the given topics. Subjects that name no topic have the id 0.
+	ByTopic(ids ...topics.ID) map[topics.ID]delivery.Counts
+	// Counts yields the counters of all topics, possibly several for one.
+	Counts() iter.Seq2[topics.ID, delivery.Counts]
+	// Backlogs counts the queued events by topic. The caller owns the map.
+	Backlogs() map[topics.ID]uint64
 }
 
 // Source is where a node's report on its topics comes from.
@@ -90,14 +96,18 @@ func (s Source) Report(q Query) Report {
 	}
 	listed = s.withNames(listed, slices.Concat(q.Named, q.Only))
 
+	streams := s.Streams.ByTopic(append(slices.Collect(maps.Keys(idsOf(listed))), 0)...)
+	if permissions == nil {
+		out.Subjects.Counts = CountsOf(new(streams[0]))
+	}
+
 	room := api.TopLimit
-	streams := s.streamCounts(listed)
 	for _, r := range listed {
 		t := s.View.Graph.ByID(r.id)
 		if t == nil || !permissions.Allows(access.See, t.Name) {
 			continue
 		}
-		counters := Counters(s.View, t, s.Hub.TopicStats(t.ID), streams[t.ID])
+		counters := Counters(s.View, t, s.Hub.TopicStats(t.ID), CountsOf(new(streams[t.ID])))
 		counters.Recent = r.recent
 		counters.Links = visibleLinks(permissions, counters.Links)
 		if !slices.Contains(q.Named, t.Name) {
@@ -112,54 +122,60 @@ func (s Source) Report(q Query) Report {
 
 // choose returns the busiest topics, and then others with a backlog. It sets the totals and Truncated in out.
 func (s Source) choose(permissions *access.Permissions, out *Report) []rank {
+	queued := s.Streams.Backlogs()
+	maps.DeleteFunc(queued, func(id topics.ID, _ uint64) bool { return !s.sees(permissions, id) })
+
 	var busiest ranking
-	queued := map[topics.ID]uint64{}
-	var visibleEvents api.Counts
-	var visibleIncoming uint64
 	total, incoming := s.Hub.EachUsage(func(u *delivery.Usage) {
-		if !permissions.Allows(access.See, u.Name) {
-			return
+		if permissions != nil {
+			if !permissions.Allows(access.See, u.Name) {
+				return
+			}
+			out.Events = sum(out.Events, CountsOf(&u.Counts))
+			out.Published += u.Incoming
 		}
 		busiest.add(rank{id: u.ID, recent: u.Recent, idle: u.Idle})
 		if u.Counts.Queued > 0 {
 			queued[u.ID] += u.Counts.Queued
 		}
-		visibleEvents = sum(visibleEvents, CountsOf(&u.Counts))
-		visibleIncoming += u.Incoming
 	})
+	if permissions == nil {
+		out.Events, out.Published = CountsOf(&total), incoming
+	}
 
 	listed := busiest.best()
 	isListed := idsOf(listed)
-	var elsewhere ranking // topics whose events all came from other nodes
-	s.Streams.EachTopic(func(id topics.ID, c *delivery.Counts) {
+	out.Truncated = busiest.overflowed
+	for id, c := range s.Streams.Counts() {
+		if out.Truncated && permissions == nil {
+			break // only the totals of a grant need the rest
+		}
+		if !s.sees(permissions, id) {
+			continue
+		}
 		if permissions != nil {
-			name, exists := s.View.Graph.Name(id)
-			if !exists || !permissions.Allows(access.See, name) {
-				return
-			}
-			visibleEvents = sum(visibleEvents, CountsOf(c))
+			out.Events = sum(out.Events, CountsOf(&c))
 		}
-		if id == 0 {
-			out.Subjects.Counts = sum(out.Subjects.Counts, CountsOf(c))
-			return
-		}
-		if c.Queued > 0 {
-			queued[id] += c.Queued
-		}
-		if !busiest.overflowed && !isListed[id] {
-			elsewhere.add(rank{id: id, idle: never})
-		}
-	})
 
-	listed = append(listed, elsewhere.best()...)
-	out.Truncated = busiest.overflowed || elsewhere.overflowed || len(listed) > api.TopLimit
-	listed = listed[:min(len(listed), api.TopLimit)]
-
-	out.Events, out.Published = CountsOf(&total), incoming
-	if permissions != nil {
-		out.Events, out.Published = visibleEvents, visibleIncoming
+		switch {
+		case isListed[id]:
+		case len(listed) == api.TopLimit:
+			out.Truncated = true
+		default: // all its events came from other nodes
+			isListed[id] = true
+			listed = append(listed, rank{id: id, idle: never})
+		}
 	}
-	return append(listed, largestBacklogs(queued, idsOf(listed))...)
+	return append(listed, largestBacklogs(queued, isListed)...)
+}
+
+// sees reports whether id is that of a topic which p may see. Without a grant, the topic may have been destroyed.
+func (s Source) sees(p *access.Permissions, id topics.ID) bool {
+	if p == nil {
+		return id != 0
+	}
+	name, exists := s.View.Graph.Name(id)
+	return exists && p.Allows(access.See, name)
 }
 
 // largestBacklogs returns the topics with the most queued events, apart from those that are listed.
@@ -185,20 +201,6 @@ func (s Source) withNames(listed []rank, names []string) []rank {
 		}
 	}
 	return listed
-}
-
-// streamCounts sums the counters of the connection-scoped subscribers of the listed topics.
-func (s Source) streamCounts(listed []rank) map[topics.ID]api.Counts {
-	all := make(map[topics.ID]api.Counts, len(listed))
-	for _, r := range listed {
-		all[r.id] = api.Counts{}
-	}
-	s.Streams.EachTopic(func(id topics.ID, c *delivery.Counts) {
-		if old, isListed := all[id]; isListed {
-			all[id] = sum(old, CountsOf(c))
-		}
-	})
-	return all
 }
 
 // Counters returns a node's counters of a topic, given those of the hub and of the connection-scoped subscribers.

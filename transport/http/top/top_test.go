@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"testing"
@@ -331,13 +332,25 @@ func TestHiddenTopicsDoNotPushOutThoseOfAGrant(t *testing.T) {
 	})
 }
 
-// delivered is a node's Streams that have each got one event of every topic, and of a subject, from other nodes.
+// delivered is a node's Streams that have got two events of each of its topics, and of a subject, from other nodes.
 type delivered struct{ topics int }
 
-func (d delivered) EachTopic(visit func(topics.ID, *delivery.Counts)) {
-	for range 2 {
-		for id := range d.topics + 1 {
-			visit(topics.ID(id), &delivery.Counts{Offered: 1, Delivered: 1})
+func (delivered) Backlogs() map[topics.ID]uint64 { return map[topics.ID]uint64{} }
+
+func (delivered) ByTopic(ids ...topics.ID) map[topics.ID]delivery.Counts {
+	all := map[topics.ID]delivery.Counts{}
+	for _, id := range ids {
+		all[id] = delivery.Counts{Offered: 2, Delivered: 2}
+	}
+	return all
+}
+
+func (d delivered) Counts() iter.Seq2[topics.ID, delivery.Counts] {
+	return func(yield func(topics.ID, delivery.Counts) bool) {
+		for i := range 2 * (d.topics + 1) {
+			if !yield(topics.ID(i/2), delivery.Counts{Offered: 1, Delivered: 1}) {
+				return
+			}
 		}
 	}
 }
