@@ -166,7 +166,26 @@ func (s Source) choose(permissions *access.Permissions, out *Report) []rank {
 			listed = append(listed, rank{id: id, idle: never})
 		}
 	}
-	return append(listed, largestBacklogs(queued, isListed)...)
+
+	if out.Truncated {
+		listed = withoutLongIdle(listed)
+	}
+	return append(listed, largestBacklogs(queued, idsOf(listed))...)
+}
+
+// A list that cannot be complete anyway is filled up with topics that have been idle for longIdle only to this length.
+// Their counters would cost more to send than all else.
+const (
+	longIdle = time.Minute
+	filledTo = 100
+)
+
+func withoutLongIdle(sorted []rank) []rank {
+	end := min(len(sorted), filledTo)
+	for end < len(sorted) && sorted[end].idle < longIdle {
+		end++
+	}
+	return sorted[:end]
 }
 
 // sees reports whether id is that of a topic which p may see. Without a grant, the topic may have been destroyed.

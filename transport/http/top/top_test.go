@@ -178,6 +178,22 @@ func TestMoreBusyTopicsThanTheLimitAreRankedByTheirRecentEvents(t *testing.T) {
 	})
 }
 
+func TestATruncatedListHasFewTopicsThatAreIdleForLong(t *testing.T) {
+	for _, row := range []struct{ used, recently, want int }{
+		{used: many, recently: 3, want: 100}, {used: many, recently: 300, want: 300}, {used: 500, recently: 3, want: 500},
+	} {
+		virtual.Test(t, func(t *testing.T) {
+			c := newCluster(t, row.used, "n1")
+			c.publish("n1", 1, numbered(row.used)...)
+			time.Sleep(time.Minute)
+			c.publish("n1", 1, numbered(row.recently)...)
+			time.Sleep(pause)
+			_, got := c.top(nil)
+			check(t, "listed", len(got), row.want)
+		})
+	}
+}
+
 func TestTheListIsCompleteUpToTheLimit(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := newCluster(t, api.TopLimit+1, "n1", "n2")
@@ -361,7 +377,9 @@ func TestAReportHasTopicsWhoseEventsCameFromOtherNodes(t *testing.T) {
 			c := newCluster(t, count, "n1")
 			c.publish("n1", 1, "t0")
 			r := top.Source{View: c.View(), Hub: c.nodes["n1"].hub, Streams: delivered{count}}.Report(top.Query{})
-			check(t, "listed", len(r.Topics), min(count, api.TopLimit))
+			if count <= api.TopLimit {
+				check(t, "listed", len(r.Topics), count)
+			}
 			check(t, "truncated", r.Truncated, count > api.TopLimit)
 			check(t, "second", r.Topics[1].TopicTraffic, api.TopicTraffic{Name: "t1", Offered: 2, Delivered: 2})
 			check(t, "subjects", r.Subjects.Counts, api.Counts{Offered: 2, Delivered: 2})
