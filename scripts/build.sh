@@ -1,5 +1,6 @@
 # shellcheck shell=bash disable=SC2034 # the scripts that source this file use its variables
-# Finds the version, builds the static binary and copies the manual, for scripts/run, install, image and package.
+# Finds the version, builds the static binary and collects the manual and the licences,
+# for scripts/run, install, image and package.
 # Source it at the top of the tree. It sets:
 #   program_version  what `floe version` reports, as after a plain go build: v0.15.0-dev.20261227091500+g0123abc
 #   commit_time      in seconds since 1970; 0 if the commit is unknown
@@ -38,4 +39,39 @@ copy_manual() {
     # shellcheck disable=SC2016 # the backticks are Markdown
     find "$1" -name '*.md' -exec sed -i -E \
         's#\[([^]]*)\]\((\.\./)*((cmd|cluster|fsm|routing|scripts|topics|transport)/[^)]*|Vagrantfile)\)#\1 (in the source: `\3`)#g' {} +
+}
+
+# licence_notices BINARY... prints the licence and notice files of Go and of each module that the binaries link. It fails
+# if a module has none.
+licence_notices() {
+    local modules module version dir
+    cat <<END
+floe contains the following software, each under its own licence. The source code of a module is unchanged, and
+"go mod download MODULE@VERSION" fetches it.
+END
+    dir=$(go env GOROOT)
+    # Some distributions move Go's licence elsewhere. Its extension modules have the same one.
+    [[ -f $dir/LICENSE ]] || dir=$(go list -m -f '{{.Dir}}' golang.org/x/sys)
+    print_licences "Go $(go env GOVERSION)" "$dir" -maxdepth 1 || return
+
+    modules=$(go version -m "$@" | awk '$1 == "dep" { print $2 }' | LC_ALL=C sort -u)
+    [[ -n $modules ]] || return
+    # shellcheck disable=SC2086 # one argument for each module
+    modules=$(go list -m -f '{{.Path}} {{.Version}} {{.Dir}}' $modules) || return
+    while read -r module version dir; do
+        print_licences "$module $version" "$dir" || return
+    done <<<"$modules"
+}
+
+print_licences() { # TITLE DIR [OPTION OF FIND]...
+    local title=$1 dir=$2 files file
+    files=$(cd "$dir" && find . "${@:3}" -name testdata -prune -o -type f -print | LC_ALL=C sort |
+        grep -iE '/((un)?licen[cs]e|copying|copyright|notice|patents)([-._][^/]*)?$' | grep -v '\.go$') || {
+        echo "$title has no licence file in $dir" >&2
+        return 1
+    }
+    while read -r file; do
+        printf '\n======== %s: %s\n\n' "$title" "${file#./}"
+        cat "$dir/$file" || return
+    done <<<"$files"
 }

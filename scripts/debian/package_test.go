@@ -54,6 +54,7 @@ func checkContents(t *testing.T, deb string) {
 			t.Errorf("completions for %s differ from the output of floe completion; err = %v", shell, err)
 		}
 	}
+	checkNotices(t, binary, run(t, "cat", filepath.Join(files, "usr/share/doc/floe/THIRD_PARTY_NOTICES")))
 	run(t, "grep", "-q", "common-licenses/Apache-2.0", filepath.Join(files, "usr/share/doc/floe/copyright"))
 	if out := run(t, "zcat", filepath.Join(files, "usr/share/doc/floe/changelog.gz")); !strings.HasPrefix(out, "floe (1.2.3) ") {
 		t.Errorf("changelog = %q, want an entry for 1.2.3", out)
@@ -80,6 +81,7 @@ func checkArchives(t *testing.T, dir string) {
 				t.Errorf("%s: no checksum of %s in\n%s", arch, file, checked)
 			}
 		}
+		checkNotices(t, filepath.Join(files, name, "floe"), run(t, "cat", filepath.Join(files, name, "THIRD_PARTY_NOTICES")))
 		if out := run(t, "file", filepath.Join(files, name, "floe")); !strings.Contains(out, processor) || !strings.Contains(out, "statically linked") {
 			t.Errorf("want a static binary for %s: %s", arch, out)
 		}

@@ -6,6 +6,7 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 RUN scripts/install /image && cp LICENSE /image && install -d -o 65532 -g 65532 /image/data && mkdir -m 1777 /image/tmp
+RUN bash -c 'source scripts/build.sh && licence_notices /image/bin/floe >/image/THIRD_PARTY_NOTICES'
 
 FROM scratch
 COPY --from=build /image /

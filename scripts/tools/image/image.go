@@ -20,8 +20,8 @@ const user = 65532
 
 // release holds the metadata that the images of all architectures share.
 type release struct {
-	version, license string
-	created          time.Time
+	version, license, notices string
+	created                   time.Time
 }
 
 // image returns the image of one binary. scripts/deploy/Dockerfile describes the same image.
@@ -52,6 +52,7 @@ func (r release) layer(binary string) (v1.Layer, error) {
 	var b bytes.Buffer
 	err := writeTar(&b, []entry{
 		{Header: tar.Header{Name: "LICENSE", Mode: 0o644}, source: r.license},
+		{Header: tar.Header{Name: "THIRD_PARTY_NOTICES", Mode: 0o644}, source: r.notices},
 		{Header: tar.Header{Name: "bin/", Mode: 0o755}},
 		{Header: tar.Header{Name: "bin/floe", Mode: 0o755}, source: binary},
 		{Header: tar.Header{Name: "data/", Mode: 0o755, Uid: user, Gid: user}},

@@ -25,6 +25,7 @@ func run() error {
 	reference := flag.String("tag", "", "NAME:TAG of the image")
 	version := flag.String("version", "", "floe's version, for the image label")
 	license := flag.String("license", "", "license file to include")
+	notices := flag.String("notices", "", "file with the licenses of the linked modules")
 	created := flag.Int64("created", 0, "creation time in Unix seconds")
 	flag.Parse()
 	if flag.NArg() == 0 {
@@ -33,7 +34,7 @@ func run() error {
 	if tag, err := name.NewTag(*reference); err != nil || !strings.HasSuffix(*reference, ":"+tag.TagStr()) {
 		return fmt.Errorf("--tag %q is not a valid NAME:TAG", *reference)
 	}
-	r := release{version: *version, license: *license, created: time.Unix(*created, 0).UTC()}
+	r := release{version: *version, license: *license, notices: *notices, created: time.Unix(*created, 0).UTC()}
 	var images []v1.Image
 	for _, arg := range flag.Args() {
 		arch, binary, _ := strings.Cut(arg, "=")
