@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -16,6 +17,7 @@ import (
 
 	"floe/routing"
 	"floe/transport/http/api"
+	"floe/transport/http/eventjson"
 	"floe/transport/internal/httpguard"
 )
 
@@ -59,8 +61,20 @@ func decodeJSON(text []byte, limit jsonLimit, into any) error {
 	case len(bytes.TrimSpace(text)) == 0:
 		return errors.New("it is empty, but must be a JSON object")
 	}
-	return explainBodyError(json.Unmarshal(text, into, bodyOptions), text, into)
+	err := json.Unmarshal(text, into, bodyOptions)
+	if wrong, ok := errors.AsType[*json.SemanticError](err); ok && wrong.GoType == reflect.TypeFor[time.Time]() {
+		err = json.Unmarshal(text, into, bodyOptions, recordedTimes)
+	}
+	return explainBodyError(err, text, into)
 }
+
+// recordedTimes reads a time as in a recording. It would slow down the decoding of every value, so it is for a second attempt.
+var recordedTimes = json.WithUnmarshalers(json.UnmarshalFromFunc(func(d *jsontext.Decoder, t *time.Time) error {
+	if d.PeekKind() != '"' {
+		return errors.ErrUnsupported
+	}
+	return json.UnmarshalDecode(d, (*eventjson.Time)(t))
+}))
 
 // bodyOptions read a body as encoding/json does, in one pass. They refuse an unknown field, and text for which that package
 // would silently substitute U+FFFD.

@@ -170,3 +170,16 @@ func TestBadBodyIsExplainedByItsField(t *testing.T) {
 		t.Errorf("got %s", text)
 	}
 }
+
+func TestAnEventMayHaveTheTimeOfARecording(t *testing.T) {
+	w, _, _ := teamFixture(t)
+	for value, want := range map[string]string{
+		`"2026-01-31 12:00:00.5+00:00"`: "200",
+		`"noon"`:                        "'time' is invalid",
+		`7`:                             "'time' must be a time such as",
+	} {
+		if got := w.withToken(t, "root", `POST /v1/events {"time":`+value+`,"topic":"a.x"}`); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s", value, got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package nbi
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -82,8 +83,13 @@ func readFile(text []byte) (file, error) {
 	if len(text) > maxFile {
 		return file{}, fmt.Errorf("it has %d bytes, at most %d", len(text), maxFile)
 	}
+	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	unmarshal := yaml.Unmarshal
+	if json.Valid(text) { // the YAML reader refuses some of JSON's escapes, such as a surrogate pair
+		unmarshal = json.Unmarshal
+	}
 	var tree any
-	if err := yaml.Unmarshal(text, &tree); err != nil {
+	if err := unmarshal(text, &tree); err != nil {
 		return file{}, err
 	}
 	b, err := json.Marshal(tree)

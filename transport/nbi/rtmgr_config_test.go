@@ -113,3 +113,13 @@ func TestSubmgrURL(t *testing.T) {
 		}
 	}
 }
+
+func TestParseFileReadsAllEscapesOfJSON(t *testing.T) {
+	const text = `{"note": "\ud83d\ude80", "XMURL": "http:\/\/appmgr:8080\/x", "messagetypes": ["A=1"]}`
+	for _, form := range []string{text, "\ufeff" + text, "data:\n  rtmgrcfg: |\n    " + text} {
+		f, err := nbi.ParseFile([]byte(form))
+		if err != nil || f.URLs.XApps != "http://appmgr:8080/x" || len(f.Config.MessageTypes) != 1 {
+			t.Errorf("%s: got %+v, %v", form, f, err)
+		}
+	}
+}

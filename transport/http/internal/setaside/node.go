@@ -23,6 +23,7 @@ import (
 	"floe/topics/subject"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/http/eventjson"
 	"floe/transport/http/internal/plan"
 	"floe/transport/ice/proto"
 	"floe/transport/internal/failed"
@@ -290,10 +291,14 @@ func (r *replayStep) replayLine(ctx context.Context, s Selection, f failed.File,
 	if len(bytes.TrimSpace(line)) == 0 {
 		return nil
 	}
-	var event api.Publish
-	if err := json.Unmarshal(line, &event); err != nil {
+	var recorded struct {
+		api.Publish
+		Time eventjson.Time `json:"time"` // a user may have edited the file
+	}
+	if err := json.Unmarshal(line, &recorded); err != nil {
 		return &api.Error{Kind: api.BadRequest, Message: fmt.Sprintf("the next line of the file is not an event: %v", err)}
 	}
+	event := recorded.Publish
 	if !s.covers(&event.Topic) {
 		return errOtherTopic
 	}

@@ -36,7 +36,8 @@ type recording struct {
 // recordedLine tells a missing topic from the topic whose name is empty.
 type recordedLine struct {
 	api.Publish
-	Topic *string `json:"topic"`
+	Topic *string        `json:"topic"`
+	Time  eventjson.Time `json:"time"`
 }
 
 func (l *recordedLine) hasPayload() bool { return l.Data != nil || l.Text != "" }
@@ -146,7 +147,7 @@ func trimRecorded(text []byte) []byte {
 
 func decodeRecorded(text []byte) (*recordedLine, error) {
 	if ev, ok := eventjson.Decode(text); ok {
-		return &recordedLine{ev, new(ev.Topic)}, nil
+		return &recordedLine{Publish: ev, Topic: new(ev.Topic)}, nil
 	}
 	if text[0] != '{' {
 		return nil, errors.New("the line is not a JSON object; record with floe sub --json")
@@ -169,5 +170,6 @@ func decodeRecorded(text []byte) (*recordedLine, error) {
 	case d.InputOffset() < int64(len(text)):
 		return nil, errors.New("text follows the JSON object")
 	}
+	line.Publish.Time = time.Time(line.Time)
 	return line, nil
 }
