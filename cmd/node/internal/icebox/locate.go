@@ -32,6 +32,8 @@ type addressRecord struct {
 	// Service is the name of the service, and Files are the files that declare it and set its endpoints.
 	Service string   `json:"service"`
 	Files   []string `json:"files"`
+	// TLS has the absolute paths of the node's certificate files by flag name, if the API uses TLS.
+	TLS map[string]string `json:"tls,omitempty"`
 }
 
 // fileOf returns the path of an entry's file in a form that is the same in every working directory, or "".
@@ -65,6 +67,7 @@ func (l *Launch) recordAddress(node server.Info) (io.Closer, error) {
 	}
 	err = json.NewEncoder(f).Encode(addressRecord{
 		HTTP: address, Service: l.service.Name, Files: []string{fileOf(l.service.From), fileOf(l.service.Manager.From)},
+		TLS: l.tlsFiles(),
 	})
 	if err == nil {
 		err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX)
@@ -73,6 +76,19 @@ func (l *Launch) recordAddress(node server.Info) (io.Closer, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
+}
+
+// tlsFiles returns the value of addressRecord.TLS.
+func (l *Launch) tlsFiles() map[string]string {
+	tls := l.Config.TLS
+	if tls.Cert == "" || slices.Contains(l.Config.Insecure, "http") {
+		return nil
+	}
+	files := map[string]string{"tls-ca": tls.CA, "tls-cert": tls.Cert, "tls-key": tls.Key}
+	for flag, path := range files {
+		files[flag], _ = filepath.Abs(path) // fails only without a working directory
+	}
+	return files
 }
 
 // readAddress returns the record in a data directory, or nil if no node is running there.
@@ -126,34 +142,35 @@ func (l *Launch) findRunning() (*addressRecord, error) {
 var ErrSeveral = errors.New("several services")
 
 // Find returns the HTTP address of the running node among launches. files names their configuration in errors.
-func Find(launches []*Launch, files string) (string, error) {
-	var address string
+// tls has the files with which a client reaches the node, by flag name.
+func Find(launches []*Launch, files string) (address string, tls map[string]string, err error) {
 	var running []string
 	for _, l := range launches {
 		record, err := l.findRunning()
 		switch {
 		case errors.Is(err, fs.ErrPermission):
-			return "", noIceNode("%v; run this command as the user of the node", err)
+			return "", nil, noIceNode("%v; run this command as the user of the node", err)
 		case err != nil:
-			return "", noIceNode("%v", err)
+			return "", nil, noIceNode("%v", err)
 		case record == nil:
 		case record.HTTP == "":
-			return "", noIceNode("service %s runs without an HTTP listener; set Floe.Http=127.0.0.1:0", l.service.Name)
+			return "", nil, noIceNode("service %s runs without an HTTP listener; set Floe.Http=127.0.0.1:0", l.service.Name)
 		default:
-			address, running = record.HTTP, append(running, fmt.Sprintf("--addr %s for %s", record.HTTP, l.service.Name))
+			address, tls = record.HTTP, record.TLS
+			running = append(running, fmt.Sprintf("--addr %s for %s", record.HTTP, l.service.Name))
 		}
 	}
 	switch dir := launches[0].text("data"); {
 	case len(running) == 1:
-		return address, nil
+		return address, tls, nil
 	case len(running) > 1:
-		return "", fmt.Errorf("%s runs %w; choose one: %s", files, ErrSeveral, strings.Join(running, ", "))
+		return "", nil, fmt.Errorf("%s runs %w; choose one: %s", files, ErrSeveral, strings.Join(running, ", "))
 	case launches[0].service.Transient != nil:
-		return "", noIceNode("no node of this user runs %s with its data in %s", files, os.TempDir())
+		return "", nil, noIceNode("no node of this user runs %s with its data in %s", files, os.TempDir())
 	case filepath.IsAbs(dir):
-		return "", noIceNode("no node runs %s with its data in %s", files, dir)
+		return "", nil, noIceNode("no node runs %s with its data in %s", files, dir)
 	default:
-		return "", noIceNode("no node runs %s with its data in %s; if one was started in another directory, "+
+		return "", nil, noIceNode("no node runs %s with its data in %s; if one was started in another directory, "+
 			"run this command there", files, dir)
 	}
 }

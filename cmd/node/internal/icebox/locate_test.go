@@ -3,6 +3,7 @@ package icebox
 import (
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -33,7 +34,8 @@ func TestIceConfigurationLeadsOnlyToItsOwnNode(t *testing.T) {
 		}
 		l := &Launch{service: *plan.Services[0], Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
 		l.Flags.String("data", "IceStorm/floe", "")
-		return Find([]*Launch{l}, file)
+		address, _, err := Find([]*Launch{l}, file)
+		return address, err
 	}
 	var records []io.Closer
 	for i, file := range files {
@@ -58,5 +60,24 @@ func TestIceConfigurationLeadsOnlyToItsOwnNode(t *testing.T) {
 	records[0].Close()
 	if got, err := find(files[0]); err == nil {
 		t.Errorf("the file of a stopped node leads to %s", got)
+	}
+}
+
+func TestTheRecordHasTheCertificateFilesOfAnAPIWithTLS(t *testing.T) {
+	t.Chdir("/")
+	var l Launch
+	if got := l.tlsFiles(); got != nil {
+		t.Errorf("without TLS: %v", got)
+	}
+
+	l.Config.TLS.CA, l.Config.TLS.Cert, l.Config.TLS.Key = "/etc/ca.crt", "n1.crt", "n1.key"
+	want := map[string]string{"tls-ca": "/etc/ca.crt", "tls-cert": "/n1.crt", "tls-key": "/n1.key"}
+	if got := l.tlsFiles(); !maps.Equal(got, want) {
+		t.Errorf("got %v", got)
+	}
+
+	l.Config.Insecure = []string{"http"}
+	if got := l.tlsFiles(); got != nil {
+		t.Errorf("with --insecure http: %v", got)
 	}
 }

@@ -106,11 +106,7 @@ func LoadSettings(cmd *cobra.Command, std command.Process) error {
 	case err != nil, addr == nil, command.UsesDataDir(flags), addr.Changed && !iceOnCommandLine:
 		return err
 	case iceOnCommandLine, flags.Changed("ice-config") && replacesIceBox(std, file):
-		address, err := findIceNode(cmd.Context(), std, flags.Lookup("ice-config").Value.String())
-		if err != nil {
-			return err
-		}
-		return addr.Value.Set(address)
+		return useIceNode(cmd.Context(), std, flags)
 	}
 	return useNodeAddress(addr, std, file)
 }

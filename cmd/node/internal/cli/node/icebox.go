@@ -147,15 +147,28 @@ func IceBoxLaunches(ctx context.Context, std command.Process, files string) ([]*
 	return icebox.Launches(plan, c.Flags, NewStartFlags), nil
 }
 
-// findIceNode returns the HTTP address of the node that runs in place of icebox with the given configuration files.
-func findIceNode(ctx context.Context, std command.Process, files string) (string, error) {
+// useIceNode directs a command to the node that runs in place of icebox with the files of --ice-config. As with --config,
+// the node's certificate files fill the flags that are not set.
+func useIceNode(ctx context.Context, std command.Process, flags *pflag.FlagSet) error {
+	files := flags.Lookup("ice-config").Value.String()
 	launches, err := IceBoxLaunches(ctx, std, files)
 	if err != nil {
-		return "", err
+		return err
 	}
-	address, err := icebox.Find(launches, files)
+	address, tls, err := icebox.Find(launches, files)
 	if errors.Is(err, icebox.ErrSeveral) {
-		return "", command.Usagef("%v", err)
+		return command.Usagef("%v", err)
 	}
-	return address, err
+	if err != nil {
+		return err
+	}
+
+	for _, name := range []string{"tls-ca", "tls-cert", "tls-key"} {
+		if path := tls[name]; path != "" && !flags.Changed(name) {
+			if err := flags.Set(name, path); err != nil {
+				return err
+			}
+		}
+	}
+	return flags.Lookup("addr").Value.Set(address)
 }
