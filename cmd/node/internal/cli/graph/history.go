@@ -86,7 +86,7 @@ func runHistory(ctx context.Context, s *command.Session, c *command.Call) error 
 	return s.Print(h, func() {
 		s.HintIfEmpty(len(h.Changes), "no changes yet; --all includes internal changes")
 		if h.Older > 0 {
-			console.Fprintf(s.Err, "not listed: %s; --limit %d lists all, and --topic those of one topic\n",
+			console.Fprintf(s.Err, "not listed: %s; --limit %d lists all\n",
 				api.Plural(h.Older, "older change"), h.Older+len(h.Changes))
 		}
 		w := tabwriter.NewWriter(s.Out, 0, 8, 2, ' ', 0)
