@@ -34,9 +34,10 @@ func (c *Client) LinkWarning(ctx context.Context, topic *proto.Proxy) string {
 func plaintextWarning(topic *proto.Proxy, published []address) string {
 	given, _ := Selection{}.usable(topic) // an indirect proxy has none
 	expectsEncryption := topic.Secure || slices.ContainsFunc(given, address.secure)
+	exposed := func(a address) bool { return a.plain() && (expectsEncryption || a.beyondLoopback()) }
 
 	switch {
-	case !expectsEncryption, !slices.ContainsFunc(published, address.plain):
+	case !slices.ContainsFunc(published, exposed):
 		return ""
 	case !slices.ContainsFunc(published, address.secure):
 		return "the link will carry plaintext, because the target's Publish adapter has no ssl or wss endpoint"

@@ -22,7 +22,9 @@ func TestLinkWarningsCompareTheAddressWithThePublishedEndpoints(t *testing.T) {
 		return &p
 	}
 	for _, c := range []struct{ given, published, want string }{
-		{given: tcp, published: tcp},
+		{given: tcp, published: tcp, want: "will carry plaintext"},
+		{given: tcp, published: ssl + tcp, want: "may carry plaintext"},
+		{given: ssl, published: loopback, want: "will carry plaintext"},
 		{given: ssl, published: ssl + tcp},
 		{given: ssl + tcp, published: ssl},
 		{given: "-s" + ssl + tcp, published: ssl + tcp},
@@ -31,7 +33,7 @@ func TestLinkWarningsCompareTheAddressWithThePublishedEndpoints(t *testing.T) {
 		{given: ":wss -h far -p 2", published: ":ws -h far -p 1", want: "will carry plaintext"},
 		{given: ssl + tcp, published: ssl + tcp, want: "may carry plaintext"},
 		{given: loopback, published: loopback},
-		{given: tcp, published: loopback + tcp},
+		{given: ssl, published: ssl + loopback},
 		{given: tcp, published: loopback + ":tcp -h localhost -p 1", want: "only loopback"},
 	} {
 		published, err := Selection{}.usable(parse(c.published))

@@ -54,7 +54,7 @@ INSTANCE: it then leads to that cluster.`,
 			Long: `List the links of one topic or of all. With --incoming, list the links that lead to
 them instead, including links from other floe clusters, as CLUSTER/TOPIC. Without
 it, links from other clusters are noted on stderr. A link that was made with --at
-or through Ice is known only at its source, where --json shows its address.`,
+or through Ice is known only at its source, where its address is noted too.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("incoming", false, "list links by their target, including those from other clusters")
 			},
@@ -223,9 +223,20 @@ func runLinks(ctx context.Context, s *command.Session, c *command.Call) error {
 		for _, l := range all {
 			s.Linef("%s to %s with cost %d", l.From, l.To, l.Cost)
 		}
+		noteIceAddresses(s, all)
 		warnUnencrypted(s, all...)
 		noteLinksFromClusters(ctx, s, topic)
 	})
+}
+
+// noteIceAddresses tells the links to an Ice address from those to a registered cluster. It writes to stderr, because
+// stdout has the format of icestormadmin.
+func noteIceAddresses(s *command.Session, links []api.Link) {
+	for _, l := range links {
+		if l.At != "" {
+			console.Fprintf(s.Err, "through Ice: %s to %s at %q\n", l.From, l.To, l.At)
+		}
+	}
 }
 
 func listIncoming(ctx context.Context, s *command.Session, topic string) error {
