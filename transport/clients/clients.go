@@ -58,6 +58,8 @@ type Info struct {
 	// Principal names its verified credentials, such as token:NAME.
 	Principal string
 	Since     time.Time
+	// Suspended lists the patterns of the subscriptions that get nothing, because the grant no longer permits them.
+	Suspended []string
 }
 
 // Usage holds a client's counters of events or messages.

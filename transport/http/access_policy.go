@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"floe/fsm"
@@ -14,6 +15,7 @@ import (
 	"floe/transport/certs"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
+	"floe/transport/internal/brief"
 )
 
 func (s *grantService) policy(ctx context.Context, v *fsm.View, _ query) (api.AccessPolicy, error) {
@@ -74,22 +76,49 @@ func (s *grantService) setDefault(ctx context.Context, r *http.Request, req api.
 	return out, err
 }
 
-// ungrantedClients returns the connections that have access only because the access default is allow. The warnings say
-// why there may be more. It leaves half of the request's time for the change.
+// ungrantedClients returns the connections that have access only because the access default is allow.
 func (s *grantService) ungrantedClients(ctx context.Context, v *fsm.View) (losing []api.Client, warnings []string) {
-	deadline, _ := ctx.Deadline()
-	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
+	return s.findClients(ctx, v, func(_ api.Client, who access.Client) bool { return v.Grants.For(who) == nil })
+}
+
+// suspensionWarnings names the NATS subscriptions that a change of access would suspend.
+func (s *grantService) suspensionWarnings(ctx context.Context, t plan.Transition) []string {
+	var named []string
+	_, warnings := s.findClients(ctx, t.Before, func(c api.Client, who access.Client) bool {
+		next, found := t.After.Grants.For(who), false
+		if c.Protocol != "nats" || next == nil {
+			return false
+		}
+		for _, pattern := range c.Subscriptions {
+			if !strings.HasPrefix(pattern, "_INBOX") && len(next.Narrow(access.Subscribe, pattern)) == 0 {
+				named = append(named, fmt.Sprintf("%.200q of %s at %s", pattern, c.ID, c.Address))
+				found = true
+			}
+		}
+		return found
+	})
+	if len(named) > 0 {
+		warnings = append(warnings, "this suspends NATS subscriptions until a grant permits them: "+brief.Join(named, ", "))
+	}
+	return warnings
+}
+
+// findClients returns the connections that are subject to grants and meet a condition. The warnings say why there may
+// be more. It leaves half of the request's time for the change.
+func (s *grantService) findClients(ctx context.Context, v *fsm.View, loses func(api.Client, access.Client) bool,
+) (losing []api.Client, warnings []string) {
+	ctx, cancel := timeShare(ctx, 2)
 	defer cancel()
 	known := s.census(ctx, v)
 	for q := (ClientQuery{Limit: maxClients}); ; {
 		page, err := s.clients.List(ctx, q)
 		for _, c := range page.Clients {
-			peer, _ := netip.ParseAddrPort(c.Address) // an unknown address is anonymous
-			usesTopics := c.Kind == "connection" || c.Kind == "stream"
-			if !usesTopics || v.Grants.For(access.Client{Name: c.Principal, Addr: peer.Addr()}) != nil {
+			if usesTopics := c.Kind == "connection" || c.Kind == "stream"; !usesTopics {
 				continue
 			}
-			if role, _ := known.role(c.Principal); role != fsm.RoleCluster {
+			peer, _ := netip.ParseAddrPort(c.Address) // an unknown address is anonymous
+			role, _ := known.role(c.Principal)
+			if role != fsm.RoleCluster && loses(c, access.Client{Name: c.Principal, Addr: peer.Addr()}) {
 				losing = append(losing, c)
 			}
 		}

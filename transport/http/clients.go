@@ -29,7 +29,9 @@ type ClientQuery struct {
 	// Permissions are the caller's permissions.
 	Permissions *access.Permissions
 	// Match selects the clients with a subscription that overlaps this valid subject or pattern.
-	Match     string
+	Match string
+	// Suspended makes Match apply to the suspended subscriptions instead. A node of v0.14.0 ignores it.
+	Suspended bool
 	Protocols []string
 	Node, ID  string
 	// ByBacklog puts the largest backlogs first. Otherwise the clients are sorted by id.

@@ -162,6 +162,9 @@ func (s *grantService) change(ctx context.Context, r *http.Request, who string, 
 		out.Removed, out.Added = grantDiff(t, who)
 		out.Widens = gainsText(t)
 		out.Warnings = imports.Warnings()
+		if who != "" { // a change of the access default lists the clients themselves
+			out.Warnings = append(out.Warnings, s.suspensionWarnings(ctx, t)...)
+		}
 		return out, nil
 	}
 

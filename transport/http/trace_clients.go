@@ -41,11 +41,31 @@ func (t *topicTrace) subject(ctx context.Context, name string) error {
 
 // nameClients names the clients behind the summary lines of the traced topic.
 func (t *topicTrace) nameClients(ctx context.Context, topic *topics.Topic) error {
-	if len(t.out.Native) == 0 {
-		return nil
+	name := string(subject.Append(nil, topic.Name))
+	if len(t.out.Native) > 0 {
+		found, err := t.service.matchingClients(ctx, name)
+		if err != nil {
+			return err
+		}
+		t.clients("  ", found)
 	}
-	found, err := t.service.matchingClients(ctx, string(subject.Append(nil, topic.Name)))
-	t.clients("  ", found)
+	return t.nameSuspended(ctx, name)
+}
+
+// nameSuspended names the NATS clients that would get a subject if they still had their grant.
+func (t *topicTrace) nameSuspended(ctx context.Context, name string) error {
+	if grants := t.service.replica.View().Grants; grants.Len() == 0 && grants.Policy().IsZero() {
+		return nil // spares the other nodes the request
+	}
+	found, err := t.service.clients.List(ctx, ClientQuery{
+		Permissions: permissionsIn(ctx), Match: name, Suspended: true, Protocols: []string{"nats"}, Limit: maxTracedClients,
+	})
+	for _, c := range found.Clients {
+		if len(c.Suspended) > 0 {
+			t.why("NATS client %q at node %s does not get it: its subscription to %s is suspended, because its grant lacks subscribe",
+				cmp.Or(c.Name, c.ID), c.Node, strings.Join(c.Suspended, ", "))
+		}
+	}
 	return err
 }
 

@@ -32,7 +32,13 @@ func (c *conn) ID() clients.ID { return clients.ID{Kind: clients.NATS, Number: c
 func (c *conn) Info() clients.Info {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.about
+	info := c.about
+	for _, sub := range c.client.Restricted() {
+		if !c.client.MaySubscribe(sub.Pattern) {
+			info.Suspended = append(info.Suspended, sub.Pattern)
+		}
+	}
+	return info
 }
 
 // Usage implements clients.Client.

@@ -29,6 +29,8 @@ type Client struct {
 	SubscriptionCount int      `json:"subscription_count"`
 	// Matching lists the subscriptions that match the request's topic or pattern, if it has one.
 	Matching []string `json:"matching,omitempty"`
+	// Suspended lists up to 10 further patterns, which get nothing because the client's grant no longer permits them.
+	Suspended []string `json:"suspended,omitempty"`
 	// QueueGroups maps a listed subscription to the queue groups in which the client has it.
 	QueueGroups map[string][]string `json:"queue_groups,omitempty"`
 

@@ -194,6 +194,9 @@ func subscriptionsText(c api.Client, limit int) string {
 	if more := c.SubscriptionCount - len(parts); more > 0 {
 		parts = append(parts, fmt.Sprintf("%d more", more))
 	}
+	for _, pattern := range c.Suspended[:min(limit, len(c.Suspended))] {
+		parts = append(parts, pattern+" (suspended: no grant)")
+	}
 	return strings.Join(parts, ", ")
 }
 

@@ -113,6 +113,7 @@ func (d *Directory) List(ctx context.Context, q http.ClientQuery) (api.Clients, 
 // plan returns the first request for a query, and the nodes to send it to.
 func (d *Directory) plan(q http.ClientQuery) (r keysRequest, nodes []string, err error) {
 	r = keysRequest{View: newView(q.Permissions, q.Match), Protocols: q.Protocols, ByBacklog: q.ByBacklog, Limit: q.Limit}
+	r.View.Suspended = q.Suspended
 	if q.After != "" {
 		if r.After, err = parseCursor(q.After); err != nil {
 			return r, nil, err

@@ -92,7 +92,7 @@ func (d *Directory) row(c clients.Client, v view, seen sight, measured rates) ap
 	row := api.Client{
 		ID: k.String(), Protocol: protocolOf(id.Kind), Kind: kinds[id.Kind], Node: node, Address: info.Address,
 		Name: info.Name, Library: info.Library, Principal: info.Principal, Since: info.Since.UTC(),
-		CountersHidden: !seen.counters,
+		CountersHidden: !seen.counters, Suspended: v.suspended(info),
 	}
 	u, rate := c.Usage(), measured[id]
 	if seen.counters {

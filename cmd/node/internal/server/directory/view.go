@@ -16,13 +16,15 @@ type view struct {
 	Grant *access.Grant
 	// Match, if not empty, selects the clients with a subscription that overlaps this pattern.
 	Match string
+	// Suspended makes Match apply to the suspended subscriptions instead.
+	Suspended bool `json:",omitempty"`
 }
 
 func newView(p *access.Permissions, match string) view {
 	if p == nil {
 		return view{Match: match}
 	}
-	return view{new(p.Grant()), match}
+	return view{Grant: new(p.Grant()), Match: match}
 }
 
 // sight is the result of applying a view to a client.
@@ -69,10 +71,28 @@ func (v view) see(c clients.Client) sight {
 		}
 	}
 	s.listed = v.Grant == nil || len(s.subscriptions) > 0
-	if v.Match != "" {
+	if v.Suspended {
+		s.listed = len(v.suspended(c.Info())) > 0
+	} else if v.Match != "" {
 		s.listed = slices.ContainsFunc(s.subscriptions, v.matches)
 	}
 	return s
+}
+
+// maxSuspended limits the suspended subscriptions in a client's row.
+const maxSuspended = 10
+
+// suspended returns the patterns of a client's suspended subscriptions that the caller may see and asks for.
+func (v view) suspended(info clients.Info) (patterns []string) {
+	for _, pattern := range info.Suspended {
+		hidden := v.Grant != nil && !covers(slices.Concat(v.Grant.Publish, v.Grant.Subscribe, v.Grant.Manage), pattern)
+		if !hidden && (v.Match == "" || v.matches(clients.Subscription{Pattern: pattern})) {
+			patterns = append(patterns, pattern)
+		}
+	}
+	slices.Sort(patterns)
+	patterns = slices.Compact(patterns)
+	return patterns[:min(len(patterns), maxSuspended)]
 }
 
 func (v view) matches(s clients.Subscription) bool {
