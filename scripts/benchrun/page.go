@@ -27,7 +27,8 @@ var standalone = []string{
 }
 
 // variants matches the rows that repeat another with other sizes or counts. The page has one only if floe is behind in it.
-var variants = regexp.MustCompile(`\b16 B|4 publishers|same core|link within a server, (ordered|batch)|equal load.*4 KiB|subscribers?, TLS|nodes, TLS, 4|10,000 events/s`)
+var variants = regexp.MustCompile(`\b16 B|4 publishers|same core|link within a server, (ordered|batch)|equal load.*4 KiB|` +
+	`subscribers?, TLS|nodes, TLS, 4|10,000 events/s|^(100,000 subjects|1,000 routes|line: floe, \d+ topics|13 nodes|100 applications)`)
 
 // errIncomplete is returned if rows lack results. A page without them could hide where floe is behind.
 var errIncomplete = errors.New("nothing was written, because these rows have no result")
