@@ -399,3 +399,50 @@ func BenchmarkCollect(b *testing.B) {
 		}
 	}
 }
+
+// fixed has the reports of nodes that list all they have. n3 does not respond.
+type fixed map[string]top.Report
+
+func (fixed) IDs() []string { return []string{"n3", "n2", "n1"} }
+
+func (f fixed) Reports(context.Context, map[string]top.Query) map[string]top.Report { return f }
+
+func TestCollectSumsEveryCounter(t *testing.T) {
+	report := func(n uint64, dead bool, links ...api.LinkTraffic) top.Report {
+		counts := api.Counts{Offered: n, Delivered: 2 * n, Dropped: 3 * n, Queued: 4 * n}
+		return top.Report{FollowsQuery: true, Events: counts, Messages: counts, Published: n,
+			Subjects:  api.SubjectTraffic{Published: n, Counts: counts},
+			Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: counts, Dead: dead}, {Name: "y:1"}},
+			Routes:    []api.RouteTraffic{{MType: 7, Messages: n}},
+			Topics: []top.Topic{{TopicTraffic: api.TopicTraffic{Name: "a", Published: n, Arrived: n, Offered: n, Delivered: n,
+				Dropped: n, Queued: n, Failing: int(n), FailingGroups: int(n), Recent: n, Links: links}}}}
+	}
+	b, c := api.LinkTraffic{To: "b", Forwarded: 1}, api.LinkTraffic{To: "c", Forwarded: 2}
+	got := top.Collect(t.Context(), fixed{"n1": report(1, true, b), "n2": report(10, false, c)}, nil, nil)
+
+	sum := report(11, true, b, c)
+	check(t, "response", got, api.Top{Nodes: []string{"n1", "n2"}, Missing: []string{"n3"}, Events: sum.Events, Messages: sum.Messages,
+		Published: 11, Subjects: sum.Subjects, Endpoints: sum.Endpoints, Routes: sum.Routes,
+		Topics: []api.TopicTraffic{sum.Topics[0].TopicTraffic}})
+}
+
+func TestADestroyedTopicIsNotListedWhileTheHubStillHasIt(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, "n1")
+		c.publish("n1", 1, "t0", "t1")
+		time.Sleep(time.Second) // the hub has just pruned, and will not do so again at once
+		c.Must(fsm.DestroyTopic{Name: "t0"})
+		out, _ := c.top(nil)
+		check(t, "topics", out.Topics, []api.TopicTraffic{{Name: "t1", Published: 1, Recent: 1}})
+	})
+}
+
+func TestTheTotalsOfAGrantOmitSubjects(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, "n1")
+		grant := access.Grant{Who: "token:a", Subscribe: []string{">"}}
+		r := top.Source{View: c.View(), Hub: c.nodes["n1"].hub, Streams: delivered{1}}.Report(top.Query{Grant: &grant})
+		check(t, "subjects", r.Subjects, api.SubjectTraffic{})
+		check(t, "events", r.Events, api.Counts{Offered: 2, Delivered: 2})
+	})
+}
