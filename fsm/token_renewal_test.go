@@ -86,6 +86,8 @@ func TestInvalidRenewalsAreRefused(t *testing.T) {
 	for i := range fsm.MaxFormerSecrets {
 		n.mustAll(t, renewal("job", fmt.Sprint(i), 100, 0))
 	}
+	damaged := token("c", fsm.RoleRead, "z", 0)
+	damaged.Former = []fsm.Secret{{Hash: []byte{1}}}
 	limited := renewal("root", "z", 100, 900)
 	limited.By = &fsm.Requester{Name: "token:root"}
 	for name, c := range map[string]struct {
@@ -98,6 +100,7 @@ func TestInvalidRenewalsAreRefused(t *testing.T) {
 		"another's secret":       {renewal("root", "old", 100, 0), fsm.ErrTokenExists},
 		"former secret as token": {fsm.SetToken{Token: token("c", fsm.RoleRead, "old", 0)}, fsm.ErrTokenExists},
 		"short hash":             {fsm.RenewToken{Name: "root", Secret: fsm.Secret{Hash: []byte{1}}}, fsm.ErrToken},
+		"short former hash":      {fsm.SetToken{Token: damaged}, fsm.ErrToken},
 		"too many":               {renewal("job", "z", 100, 0), fsm.ErrToken},
 		"last administrator":     {limited, fsm.ErrLockout},
 	} {

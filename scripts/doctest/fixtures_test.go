@@ -167,7 +167,7 @@ floe start --id east --bind 10.1.0.1 --data east
 			"floe history --topic A": "floe apply --prune config\nfloe links alarms | grep -x 'alarms to north with cost 4'\n" +
 				"floe create A B\nfloe link A B 5\nexport INDEX=$(floe history --limit 1 | cut -d' ' -f1)\nfloe destroy B",
 		},
-		replace: []string{"--to 19", "--to $INDEX", "--from 19", "--from $INDEX", "from=19'", "from='$INDEX"},
+		replace: []string{"--before 20", "--before $((INDEX + 1))", "--from 19", "--from $INDEX", "from=19'", "from='$INDEX"},
 	},
 }
 

@@ -62,6 +62,56 @@ func TestChangesOfAccessTakeEffectButLockNobodyOut(t *testing.T) {
 	})
 }
 
+func TestRenewalKeepsTheLifetimeAndRetirementLeavesAValidSecret(t *testing.T) {
+	w := newFixture(t)
+	w.group.Must(tokenNamed("root", fsm.RoleCluster))
+	expect := func(secret, request, want string) string {
+		t.Helper()
+		got := w.withToken(t, secret, request)
+		if !strings.Contains(got, want) {
+			t.Fatalf("%s: got %s, want %s", request, got, want)
+		}
+		return got
+	}
+	renew := func(body string, lifetime time.Duration, formers int) (token api.Token) {
+		t.Helper()
+		response := strings.TrimPrefix(expect("root", "POST /v1/tokens/secrets "+body, "200 []"), "200 []")
+		if err := json.Unmarshal([]byte(response), &token); err != nil {
+			t.Fatal(err)
+		}
+		stored, _ := w.group.View().Token(token.Secret)
+		if (token.Ends == nil) != (lifetime == 0) || token.Ends != nil && (token.Ends.Sub(token.Made) != lifetime || token.Ends.UnixNano() != stored.Ends) {
+			t.Errorf("%s: got %s, want a lifetime of %v", body, response, lifetime)
+		}
+		if token.Name != stored.Name || token.Role != string(stored.Role) || len(token.Former) != formers {
+			t.Errorf("%s: got %s, want %d former secrets", body, response, formers)
+		}
+		return token
+	}
+
+	expect("root", `POST /v1/tokens {"name":"job","role":"read","ttl_seconds":7200}`, "200 []")
+	first := renew(`{"name":"job"}`, 2*time.Hour, 1)
+	renew(`{"name":"job","ttl_seconds":1e-9}`, time.Nanosecond, 2)
+	expect("root", "GET /v1/tokens", `"ended":true,"former":[{"made":"20`)
+	expect("root", "DELETE /v1/tokens/secrets?name=job", "the newest secret of job has expired")
+	last := renew(`{"name":"job","ttl_seconds":3600}`, time.Hour, 2)
+	expect(first.Secret, "GET /v1/topics", "200 []")
+	expect("root", "DELETE /v1/tokens/secrets?name=job", `"removed":2`)
+	expect(first.Secret, "GET /v1/topics", "unknown token")
+	expect(last.Secret, "GET /v1/topics", "200 []")
+
+	root := renew(`{"name":"root"}`, 0, 1)
+	expect("root", "DELETE /v1/tokens/secrets?name=root", "uses a former secret of root")
+	expect("root", `POST /v1/tokens/secrets {"name":"job","ttl_seconds":2e9}`, "between 0 and")
+	expect("root", `POST /v1/tokens/secrets {"name":"nobody"}`, "no_such_token")
+	expect("root", "DELETE /v1/tokens/secrets?name=nobody", "no_such_token")
+	for formers := range fsm.MaxFormerSecrets {
+		renew(`{"name":"job"}`, time.Hour, formers+1)
+	}
+	expect("root", `POST /v1/tokens/secrets {"name":"job"}`, "cannot renew the token 'job': it has 8 former secrets")
+	expect(root.Secret, "DELETE /v1/tokens/secrets?name=root", `"removed":1`)
+}
+
 // nodePrincipals also knows the certificate of node n1.
 type nodePrincipals struct {
 	seenPrincipals
