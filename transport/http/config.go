@@ -159,6 +159,8 @@ type Config struct {
 	Converter *typed.Converter
 	// Standing decides which requests the node serves.
 	Standing standing.Source
+	// Importing, if set, reports whether the node's start may still import IceStorm's database.
+	Importing func() bool
 	// Behind returns the nodes that are not known to have applied an index.
 	Behind func(ctx context.Context, index uint64) []string
 	// Serving returns why the node does not accept events and messages, or nil.

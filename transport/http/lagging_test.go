@@ -219,6 +219,36 @@ func TestStartingNodeWaitsBeforeItDecidesOnAToken(t *testing.T) {
 	}
 }
 
+func TestOnlyChangesOfMembersAndAccessPassAPendingImport(t *testing.T) {
+	for _, phase := range []standing.Phase{standing.Starting, standing.Outside} {
+		_, group := laggingServer(t, nil)
+		importing := true
+		s := NewComplete(Config{Cluster: group.Cluster, Standing: standing.Fixed{Phase: phase}, Importing: func() bool { return importing }})
+		for _, e := range allEndpoints() {
+			if e.id != "createTopic" && e.id != "apply" && e.id != "applyFiles" && e.id != "addToken" {
+				continue
+			}
+			input := validInput(t, e)
+			status := func() int {
+				return statusOf(s.Handler(), e.pattern, "old", func(r *http.Request) {
+					input(r)
+					if importing && e.id != "addToken" {
+						r.Header.Set(timeoutHeader, "20")
+					}
+				})
+			}
+			importing = true
+			if got, held := status(), e.id != "addToken" || phase == standing.Outside; held != (got == http.StatusServiceUnavailable) {
+				t.Errorf("%s in the phase %s: %d", e.pattern, phase, got)
+			}
+			importing = false
+			if got := status(); phase == standing.Starting && got == http.StatusServiceUnavailable {
+				t.Errorf("%s without an import: %d", e.pattern, got)
+			}
+		}
+	}
+}
+
 func TestStartingNodeServesNoStaleReadToATokenThatWasRemovedWhileItWasDown(t *testing.T) {
 	s, _ := laggingServer(t, fsm.DropToken{Name: "old"})
 	if got := statusOf(s.Handler(), "GET /v1/backup?stale=1", "old"); got != http.StatusUnauthorized {

@@ -31,10 +31,11 @@ const (
 // state, so a handler that calls it must apply the grant itself.
 type replica struct {
 	Cluster
-	node     localNode
-	standing standing.Source
-	behind   func(ctx context.Context, index uint64) []string
-	visible  fsm.TopicCounter
+	node      localNode
+	standing  standing.Source
+	importing func() bool // may be nil
+	behind    func(ctx context.Context, index uint64) []string
+	visible   fsm.TopicCounter
 
 	// See announceStop.
 	stopping    atomic.Bool

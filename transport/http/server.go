@@ -62,7 +62,7 @@ func New(config Config) *Server {
 	authorizer := &auth.Authorizer{Cluster: config.Cluster, Certificates: config.Certificates, TLS: config.TLS != nil}
 	rt := &router{
 		replica: &replica{
-			Cluster: config.Cluster, node: config.Nodes, standing: config.Standing, behind: config.Behind,
+			Cluster: config.Cluster, node: config.Nodes, standing: config.Standing, importing: config.Importing, behind: config.Behind,
 		},
 		access:   &accessControl{authorizer, config.Denied},
 		failures: newErrorCounter(log),

@@ -25,6 +25,13 @@ func (p *replica) admit(info *requestInfo) error {
 		kind = standing.Inspection
 	case e.role == fsm.RolePublish:
 		kind = standing.Event
+	case (e.role == fsm.RoleOperate || e.id == "applyFiles") && p.importing != nil && p.importing():
+		// A first topic would cancel the import. Changes of members, and restores, pass: the import may be waiting for one.
+		ctx, cancel := context.WithTimeout(info.request.Context(), requestTimeout(info.request))
+		defer cancel()
+		if err := standing.Await(ctx, p.standing, standing.Event); err != nil {
+			return err
+		}
 	case p.standing.Now().Phase == standing.Starting && stale(info.request) && info.control.Required(p.View()):
 		// The token, or the node itself, may have been removed while the node was down. Wait for the start, as events do.
 		if err := p.awaitStart(info.request); err != nil {

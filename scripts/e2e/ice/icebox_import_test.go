@@ -1,17 +1,21 @@
 package ice
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/scripts/peers"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 func TestImportKeepsLinksToServerWithSameInstanceName(t *testing.T) {
@@ -53,6 +57,31 @@ func TestImportKeepsLinksToServerWithSameInstanceName(t *testing.T) {
 		if got := seqs(sub.WaitEvents(10)); !slices.Equal(got, []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}) {
 			t.Errorf("%s: got events %v, want 0 to 9 once each", name, got)
 		}
+	}
+}
+
+func TestCommandThatRetriesDuringTheFirstStartDoesNotCancelTheImport(t *testing.T) {
+	t.Parallel()
+	ip := floetest.NewIP(t)
+	config := boxConfig(t, ip, "IceStorm.LMDB.Path="+t.TempDir(), "Floe.Http="+ip+":7480")
+	box, service := startBox(t, "icebox", config), managerAt("tcp", ip, "9100")
+	admin(t, service, "create a b; link a b")
+	box.Stop()
+
+	c := client.New(client.Config{Addresses: []string{ip + ":7480"}, Timeout: floetest.Patience})
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), floetest.Patience)
+	defer cancel()
+	var job sync.WaitGroup
+	job.Go(func() {
+		for _, err := c.Create(ctx, "new"); err != nil && ctx.Err() == nil; _, err = c.Create(ctx, "new") {
+			time.Sleep(time.Millisecond)
+		}
+	})
+	startBox(t, floetest.Binary(), config)
+	job.Wait()
+	if all, err := c.Topics(t.Context()); len(all) != 3 {
+		t.Errorf("the topics are %v, %v; want a, b and new", all, err)
 	}
 }
 

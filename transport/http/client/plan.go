@@ -9,7 +9,7 @@ import (
 
 // Plan returns the consequences of a change without making it. change must make one call on the client that it gets:
 // Destroy, Unlink, UnlinkMessages, Unsubscribe, SetPolicy, RemovePolicy, AddGroup, SetGroup, RemoveGroup, AddToken,
-// RemoveToken or a restore. For any other change, the error is [errors.ErrUnsupported].
+// RemoveToken, RetireSecrets or a restore. For any other change, the error is [errors.ErrUnsupported].
 func (c *Client) Plan(change func(*Client) error) (api.Plan, error) {
 	planning := *c
 	planning.plan = &api.Plan{}

@@ -39,10 +39,12 @@ func (c *Client) RemoveSlice(ctx context.Context, remove api.RemoveSlice) (api.S
 	return changed, explainNoSlice(err)
 }
 
-// explainNoSlice rewords the response of a node that lacks the endpoint.
-func explainNoSlice(err error) error {
-	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.NotFound {
-		return errorf(api.Version, "the node runs a release without replicated Slice definitions; upgrade floe on all nodes, and try again")
+func explainNoSlice(err error) error { return explainOlderNode(err, "replicated Slice definitions") }
+
+// explainOlderNode rewords the response of a node that lacks the endpoint of a feature.
+func explainOlderNode(err error, feature string) error {
+	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.NotFound || errors.Is(err, errors.ErrUnsupported) {
+		return errorf(api.Version, "the node runs a release without %s; upgrade floe on all nodes, and try again", feature)
 	}
 	return err
 }

@@ -21,12 +21,14 @@ func (c *Client) RenewToken(ctx context.Context, req api.Renewal) (api.Token, er
 	if err := checkText(req.Name); err != nil {
 		return api.Token{}, err
 	}
-	return change[api.Token](ctx, c, http.MethodPost, "/v1/tokens/secrets", nil, req)
+	t, err := change[api.Token](ctx, c, http.MethodPost, "/v1/tokens/secrets", nil, req)
+	return t, explainOlderNode(err, "the renewal of tokens")
 }
 
 // RetireSecrets ends all secrets of a token but the newest.
 func (c *Client) RetireSecrets(ctx context.Context, name string) (api.Removed, error) {
-	return change[api.Removed](ctx, c, http.MethodDelete, "/v1/tokens/secrets", url.Values{"name": {name}}, nil)
+	removed, err := change[api.Removed](ctx, c, http.MethodDelete, "/v1/tokens/secrets", url.Values{"name": {name}}, nil)
+	return removed, explainOlderNode(err, "the renewal of tokens")
 }
 
 // Tokens lists the tokens, without their secrets.

@@ -16,7 +16,7 @@ import (
 
 // hooks returns what the service adds to its node. They work once attach has been called.
 func (in *instance) hooks() server.Hooks {
-	h := server.Hooks{Prepare: in.importer.run, RewordProblem: in.reword}
+	h := server.Hooks{Prepare: in.importer.run, NeedsImport: in.importer.isPending, RewordProblem: in.reword}
 	h.Run = func(ctx context.Context) {
 		var tracking sync.WaitGroup
 		if in.hosts != nil {

@@ -103,6 +103,8 @@ func (i *importer) ownReport() (r databaseReport, err error) {
 	return r, err
 }
 
+func (i *importer) isPending() bool { return i.source != nil && needsImport(i.Cluster.View()) }
+
 // run returns once the cluster has what it needs from IceStorm, or an error if its state contradicts the database.
 // It runs before clients are served, so that none of them finds a topic missing.
 func (i *importer) run(ctx context.Context) error {

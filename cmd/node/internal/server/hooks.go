@@ -24,6 +24,8 @@ type Hooks struct {
 	Resolve func(ctx context.Context, entry string) ([]string, error)
 	// Prepare is called when the node has caught up, and before it serves clients. An error stops the node.
 	Prepare func(ctx context.Context) error
+	// NeedsImport reports whether Prepare may have to import topics.
+	NeedsImport func() bool
 	// FirstStart reports whether the node's state is that of a service that has yet to serve clients.
 	FirstStart func() bool
 	// Propose makes the changes of Ice clients, and AwaitQuorum is ice.Config.AwaitQuorum.
@@ -96,6 +98,12 @@ func (n *Node) runHook(ctx context.Context) error {
 		run(ctx)
 	}
 	return nil
+}
+
+// importing is http.Config.Importing.
+func (n *Node) importing() bool {
+	needsImport := n.options.Hooks.NeedsImport
+	return needsImport != nil && n.standing.stage.Load() == stageStarting && needsImport()
 }
 
 // prepare returns an error if the cluster's state contradicts the configuration, or if Hooks.Prepare fails.

@@ -255,6 +255,7 @@ func (n *Node) makeHTTP() error {
 		Denied:    n.denials.of("http"),
 		Nodes:     nodesAPI{n},
 		Standing:  &n.standing,
+		Importing: n.importing,
 		Serving:   n.standing.checks(standing.Probe),
 		Behind:    n.nodesBehind,
 		Events:    eventsAPI{n},

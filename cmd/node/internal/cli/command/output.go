@@ -29,8 +29,9 @@ func (s *Session) Data(text string) console.Verbatim {
 func (s *Session) Print(v any, text func()) error {
 	s.Meter.Stop()
 	if !s.JSON {
+		s.outErr = nil
 		text()
-		return nil
+		return s.outErr
 	}
 	b, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
@@ -55,7 +56,7 @@ func (s *Session) HintIfEmpty(found int, text string) bool {
 
 // Linef prints one line of human-readable output.
 func (s *Session) Linef(format string, args ...any) {
-	console.Fprintf(s.Out, format+"\n", args...)
+	console.Fprintf(checkedOut{s}, format+"\n", args...)
 }
 
 // PrintEach prints one line for each item.
@@ -67,7 +68,7 @@ func (s *Session) PrintEach(format string, items []string) {
 
 // Columns starts a left-aligned table on stdout. The caller writes the rows and flushes it.
 func (s *Session) Columns(head string) *tabwriter.Writer {
-	w := tabwriter.NewWriter(s.Out, 0, 8, 2, ' ', 0)
+	w := tabwriter.NewWriter(checkedOut{s}, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, head)
 	return w
 }
@@ -89,4 +90,15 @@ func (s *Session) PrintJSONLine(v any) error {
 	}
 	_, err = console.Fprintf(s.Out, "%s\n", s.Data(string(b)))
 	return err
+}
+
+// checkedOut writes to standard output, and keeps the first error for [Session.Print].
+type checkedOut struct{ *Session }
+
+func (o checkedOut) Write(b []byte) (int, error) {
+	n, err := o.Out.Write(b)
+	if err != nil && o.outErr == nil {
+		o.outErr = err
+	}
+	return n, err
 }

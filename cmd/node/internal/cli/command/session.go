@@ -19,6 +19,8 @@ import (
 
 // Session is the environment of a running command: its streams, its HTTP client and its output format.
 type Session struct {
+	outErr error // see checkedOut
+
 	Process
 	Client *client.Client
 	JSON   bool

@@ -169,13 +169,15 @@ func runTokenRenew(ctx context.Context, s *command.Session, c *command.Call) err
 	if c.Flags.Changed("ttl") {
 		req.TTLSeconds = c.Duration("ttl").Seconds()
 	}
-	return printSecret(s, c, func() (api.Token, error) {
-		t, err := s.Client.RenewToken(ctx, req)
-		if len(t.Former) > 0 && !s.JSON {
-			console.Fprintf(s.Err, "note: once all clients have the new secret, end the former one with floe token retire %s\n", t.Name)
-		}
+	var t api.Token
+	err := printSecret(s, c, func() (_ api.Token, err error) {
+		t, err = s.Client.RenewToken(ctx, req)
 		return t, err
 	})
+	if err == nil && len(t.Former) > 0 && !s.JSON {
+		console.Fprintf(s.Err, "note: once all clients have the new secret, end the former one with floe token retire %s\n", t.Name)
+	}
+	return err
 }
 
 func runTokenRetire(ctx context.Context, s *command.Session, c *command.Call) error {
