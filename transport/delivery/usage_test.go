@@ -64,3 +64,28 @@ func TestEachUsageAgreesWithStatsAndAgesTheEvents(t *testing.T) {
 		check()
 	})
 }
+
+func TestEventsOverLinksAreRecentOnlyForSeconds(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := newGroup()
+		g.create("source", "near", "far")
+		g.link("source", "near", 0)
+		run := startOn(t, g, syncedConfig(t), crashfs.New())
+		run.publish("source", 0, 5, 8)
+		run.publish("near", 0, 1, 8)
+		run.Topic("far").Deliver(numberedEvent(0, 8), nil)
+		expect := func(want map[string]uint64) {
+			t.Helper()
+			recent := map[string]uint64{}
+			_, incoming := run.EachUsage(func(u *Usage) { recent[u.Name] = u.Recent })
+			if diff := cmp.Diff(want, recent); diff != "" || incoming != 7 {
+				t.Errorf("%d incoming events; recent ones: %s", incoming, diff)
+			}
+		}
+
+		time.Sleep(3 * time.Second)
+		expect(map[string]uint64{"source": 5, "near": 6, "far": 1})
+		time.Sleep(2 * time.Second)
+		expect(map[string]uint64{"source": 0, "near": 0, "far": 0})
+	})
+}
