@@ -107,7 +107,7 @@ const referenceHead = `# The command line
 
 Flags may appear anywhere. Put arguments that begin with a dash after ` + "`--`" + `; negative numbers need no separator.
 A flag that takes one value refuses a second, different one. Only for a node's flags, the connection flags and switches does the last one count.
-In the shell of %s, `+"`help`"+` lists the commands that work there.
+In the shell of %s, ` + "`help`" + ` lists the commands that work there.
 
 ## Shared flags
 
