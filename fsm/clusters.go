@@ -74,6 +74,21 @@ func (o ReplaceCluster) apply(d *draft) (Result, error) {
 	return result, nil
 }
 
+// ServerName returns the name that stands for the cluster or Ice server of a link's target. It differs from the category
+// of the target's identity if an Ice link was converted to a cluster that is not registered under its instance name.
+func (v *View) ServerName(r *topics.Remote) string {
+	name := r.Identity.Category
+	if named, _ := v.Cluster(name); named.ID == r.Cluster {
+		return name
+	}
+	for _, p := range v.Clusters {
+		if p.ID == r.Cluster {
+			return p.Name
+		}
+	}
+	return name
+}
+
 func (d *draft) checkForeign(p Peer) error {
 	if p.ID == d.ClusterID {
 		return &Refusal{Kind: ErrCluster, Name: p.Name, Detail: "its addresses lead to this very cluster"}

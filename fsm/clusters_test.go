@@ -116,3 +116,18 @@ func TestSecondNameOfALinkedClusterCanBeDroppedFromVersion6(t *testing.T) {
 		}
 	}
 }
+
+func TestServerNameStandsForTheClusterThatALinkLeadsTo(t *testing.T) {
+	v := new(fsm.View)
+	v.Clusters = []fsm.Peer{{Name: "IceStorm", ID: "N"}, {Name: "north", ID: "N"}, {Name: "south", ID: "S"}}
+	for _, c := range []struct{ category, cluster, want string }{
+		{category: "north", cluster: "N", want: "north"},
+		{category: "IceStorm", cluster: "S", want: "south"},
+		{category: "Plant", cluster: "S", want: "south"},
+		{category: "IceStorm", want: "IceStorm"},
+	} {
+		if got := v.ServerName(&topics.Remote{Identity: topics.Identity{Category: c.category}, Cluster: c.cluster}); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}

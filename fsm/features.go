@@ -103,6 +103,7 @@ const (
 	//   - the end of the record of ended policies; the peer call backlog.outlasting tells of their backlogs instead
 	//   - the relay and the RMR listeners of a batch in the history
 	//   - [RenewToken], [RetireSecrets] and [Token.Former]
+	//   - links to another cluster whose identity has its instance name, instead of a name under which it is registered
 	//   - [VacateApps] and [App.Vacated]
 	//   - a restore that replaces the tokens and grants of a running cluster that is [Behind] the backup
 	//   - the optional fields WillBootstrap, Expected and Survivor in hellos; older nodes ignore them, so they are used

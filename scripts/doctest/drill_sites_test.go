@@ -186,8 +186,11 @@ func (c *company) renew() {
 		c.renewToken(s, "git")
 
 		renew := c.section("renew-the-certificates", s)
-		c.run("cp " + s.name + "/n1.key old-node.key && cp " + s.name + "/admin.key old-admin.key")
+		for _, suffix := range []string{".crt", ".key"} {
+			c.run(fmt.Sprintf("cp %s/n1%s old-node%[2]s && cp %[1]s/admin%[2]s old-admin%[2]s", s.name, suffix))
+		}
 		renew.run(renew.blocks[0].lines...)
+		renew.run(renew.blocks[0].lines...) // a repeat must not hide the certificates that were in use
 		c.copyToServer(renew, s, "n1.crt", "n1.key")
 		for _, line := range renew.blocks[1].lines {
 			c.run("set -e; " + renew.command(line)) // a failure in a loop counts too

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"floe/cluster/finding"
+	"floe/fsm"
 	"floe/topics"
 	"floe/transport/internal/advice"
 	"floe/transport/internal/icelink"
@@ -22,7 +23,7 @@ func (h *Hub) downLinks() (problems finding.List) {
 		return nil
 	}
 
-	graph := h.config.Cluster.View().Graph
+	v := h.config.Cluster.View()
 	var addresses icelink.Addresses
 	bySite := map[site][]*Receiver{}
 	for _, r := range h.receivers() {
@@ -30,7 +31,7 @@ func (h *Hub) downLinks() (problems finding.List) {
 			continue
 		}
 		var to site
-		if l := graph.FindLink(r.name, r.id); l != nil && l.Remote != nil {
+		if l := v.Graph.FindLink(r.name, r.id); l != nil && l.Remote != nil {
 			to = site{l.Remote.Cluster, addresses.Of(l.Remote)}
 		}
 		bySite[to] = append(bySite[to], r)
@@ -39,13 +40,13 @@ func (h *Hub) downLinks() (problems finding.List) {
 	for to, links := range bySite {
 		if len(links) > maxReported {
 			slices.SortFunc(links, func(a, b *Receiver) int { return cmp.Compare(a.serial, b.serial) })
-			name := cmp.Or(to.address, links[0].id.Category)
+			name := cmp.Or(to.address, shownIdentity(v, links[0].name, links[0].id).Category)
 			problems.Add(finding.DeliveryStuck, fmt.Sprintf("%d links to %q are down, of which %d are listed; floe links --json has each error",
 				len(links), name, maxReported))
 			links = links[:maxReported]
 		}
 		for _, r := range links {
-			problems = r.appendIfDown(problems, graph)
+			problems = r.appendIfDown(problems, v)
 		}
 	}
 	sortByText(problems)
@@ -59,20 +60,29 @@ func (r *Receiver) isDown() bool {
 }
 
 // appendIfDown appends a description of the link's outage, if it is in one.
-func (r *Receiver) appendIfDown(problems finding.List, graph *topics.Graph) finding.List {
+func (r *Receiver) appendIfDown(problems finding.List, v *fsm.View) finding.List {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.failures.failing() {
 		return problems
 	}
 	cause := r.failures.last.failure.Err
+	target := linkName(shownIdentity(v, r.name, r.id))
 	text := fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
-		r.name, linkName(r.id), r.failures.down.UTC().Format(time.RFC3339), cause)
-	text += linkAdvice(r.name, graph.FindLink(r.name, r.id), cause)
+		r.name, target, r.failures.down.UTC().Format(time.RFC3339), cause)
+	text += linkAdvice(r.name, v.Graph.FindLink(r.name, r.id), cause)
 	if r.unlimited.Load() {
-		text += removalAdvice(advice.Unlink(r.name, linkName(r.id)))
+		text += removalAdvice(advice.Unlink(r.name, target))
 	}
 	return append(problems, finding.Finding{Code: finding.DeliveryStuck, Topic: r.name, Text: text})
+}
+
+// shownIdentity returns the identity of a link's target with the name under which commands know its server.
+func shownIdentity(v *fsm.View, from string, id topics.Identity) topics.Identity {
+	if l := v.Graph.FindLink(from, id); l != nil && l.Remote != nil {
+		id.Category = v.ServerName(l.Remote)
+	}
+	return id
 }
 
 // linkName returns a link's target as link listings show it.

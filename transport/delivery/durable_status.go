@@ -196,7 +196,7 @@ func (o *savedOwner) removalClause(v *fsm.View) string {
 
 	for _, l := range t.Links {
 		if l.Serial == o.Serial && l.Remote != nil {
-			return " with `" + advice.Unlink(t.Name, linkName(l.Remote.Identity)) + "`"
+			return " with `" + advice.Unlink(t.Name, linkName(shownIdentity(v, t.Name, l.Remote.Identity))) + "`"
 		}
 	}
 	for _, s := range t.Subscriptions {

@@ -41,6 +41,12 @@ func (f *Federation) Replacement(ctx context.Context, successor fsm.Peer) (fsm.R
 			}
 		}
 	}
+	if len(op.Topics) > 0 {
+		if err := f.checkGone(ctx, old, successor); err != nil {
+			return op, err
+		}
+	}
+
 	var missing []string
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(op.Topics)), concurrentLookups) {
 		found, errs := make([]response, len(names)), make([]error, len(names))
@@ -68,6 +74,21 @@ func (f *Federation) Replacement(ctx context.Context, successor fsm.Peer) (fsm.R
 			ErrNoTopic, strings.Join(missing, ", "))
 	}
 	return op, nil
+}
+
+// checkGone refuses to replace a cluster that still responds. Its links would move to what may be another site.
+func (f *Federation) checkGone(ctx context.Context, old, successor fsm.Peer) error {
+	if old.ID == successor.ID {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
+	defer cancel()
+	r, failed := f.callAny(ctx, f.addresses(old), old.ID, methodPrefix+"hello", struct{}{})
+	if failed != nil {
+		return nil
+	}
+	return &fsm.Refusal{Kind: fsm.ErrCluster, Name: old.Name, Detail: fmt.Sprintf(
+		"that still runs at %s, and would lose its links; choose another name, or stop it if the new one is its successor", r.from)}
 }
 
 // explainFailure turns the errors of all addresses of a cluster into one. The remedy precedes the details, because the

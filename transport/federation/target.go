@@ -84,9 +84,10 @@ func (f *Federation) repair(from topics.ID, to topics.Remote) string {
 
 // linkCommand returns the command that makes a link again, with its cost.
 func (f *Federation) linkCommand(from topics.ID, to topics.Remote) string {
-	g := f.config.Cluster.View().Graph
+	v := f.config.Cluster.View()
+	g := v.Graph
 	source, _ := g.Name(from)
-	words := []string{shellescape.Quote(source), shellescape.Quote(to.Identity.Category) + "/" + shellescape.Quote(topics.TopicName(to.Identity))}
+	words := []string{shellescape.Quote(source), shellescape.Quote(v.ServerName(&to)) + "/" + shellescape.Quote(topics.TopicName(to.Identity))}
 	if l := g.FindLink(source, to.Identity); l != nil && l.Cost != 0 {
 		words = append(words, fmt.Sprint(l.Cost))
 	}

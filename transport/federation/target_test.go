@@ -161,3 +161,25 @@ func TestLinkToAnOlderClusterWaitsWhetherOrNotItsTargetExists(t *testing.T) {
 		}
 	})
 }
+
+func TestReplacementMovesLinksOnlyOnceTheirClusterIsGone(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, _ := twoClusters(t, "e1:1")
+		f := west.start("w1", plain)
+		to, _ := f.Topic(t.Context(), "east", "b")
+		west.do(fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: &to})
+		other := west.replica("S", "s1")
+		other.do(fsm.CreateTopic{Name: "b"})
+		other.start("s1", plain)
+		successor := fsm.Peer{Name: "east", ID: "S", Addresses: []string{"s1:1"}}
+
+		if _, err := f.Replacement(t.Context(), successor); !errors.Is(err, fsm.ErrCluster) {
+			t.Errorf("while east runs: %v, want ErrCluster", err)
+		}
+
+		west.nodes.Delete("e1:1")
+		if _, err := f.Replacement(t.Context(), successor); err != nil {
+			t.Errorf("after east has stopped: %v", err)
+		}
+	})
+}

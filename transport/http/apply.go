@@ -9,6 +9,7 @@ import (
 	"floe/routing"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/apply"
+	"floe/transport/http/internal/linktarget"
 )
 
 var (
@@ -22,6 +23,8 @@ type applyService struct {
 	routes  *routeService
 	planner *planner
 	grants  *grantService
+
+	probeIceLink linktarget.Probe
 }
 
 // apply changes the graph to match a script, atomically.
@@ -45,7 +48,8 @@ func (s *applyService) applyFiles(ctx context.Context, r *http.Request, req api.
 
 func (s *applyService) engine(r *http.Request) apply.Engine {
 	node := applyNode{s, requestState{s.replica, r}}
-	return apply.Engine{State: node, Observer: node, Clusters: s.planner.clusters, RouteOptions: s.routeOptions, WireError: wireError}
+	return apply.Engine{State: node, Observer: node, Clusters: s.planner.clusters, ProbeIceLink: s.probeIceLink,
+		RouteOptions: s.routeOptions, WireError: wireError}
 }
 
 func (s *applyService) showSlice(v *fsm.View, _ query) (api.Slice, error) {

@@ -66,7 +66,7 @@ func (s *clusterService) addOp(ctx context.Context, peer fsm.Peer, replace bool)
 		return s.clusters.Replacement(ctx, peer)
 	}
 	return nil, &fsm.Refusal{Kind: fsm.ErrCluster, Name: peer.Name,
-		Detail: "if the addresses lead to its restored successor, add --replace"}
+		Detail: "choose another name; only if the addresses lead to its restored successor, add --replace"}
 }
 
 func clusterValue(p fsm.Peer) api.Cluster {

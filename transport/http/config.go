@@ -174,6 +174,8 @@ type Config struct {
 	ExportIceStorm func(ctx context.Context, v *fsm.View, manager, publish string) (api.IceStormExport, error)
 	// FindIceTopic looks up the target of a link that has an address, and reports whether it belongs to this cluster.
 	FindIceTopic func(ctx context.Context, topic *proto.Proxy) (local bool, err error)
+	// ProbeIceLink reports whether the target of such a link is the topic to of another cluster. It fails if it cannot tell.
+	ProbeIceLink func(ctx context.Context, topic *proto.Proxy, to topics.Remote) (same bool, err error)
 	// IceLinkWarning returns the value of api.Link.Warning for a link to that topic.
 	IceLinkWarning func(ctx context.Context, topic *proto.Proxy) string
 	// Figures provides delivery stats.

@@ -30,6 +30,7 @@ type linkService struct {
 
 	findIceTopic  func(context.Context, *proto.Proxy) (local bool, err error)
 	warnOfIceLink func(context.Context, *proto.Proxy) string
+	probeIceLink  linktarget.Probe
 }
 
 // list returns links, sorted by source and then by creation. Links that leave the graph include this node's stats.
@@ -185,6 +186,15 @@ func (s *linkService) linkOp(ctx context.Context, req api.NewLink) (fsm.Link, er
 	if err != nil {
 		return op, err
 	}
+	if err := v.Permits(permissionsIn(ctx), fsm.Link{From: req.From, Remote: &remote}); err != nil {
+		return op, err
+	}
+	peer, _ := v.Cluster(cluster)
+	wanted := linktarget.ClusterLink{From: req.From, Peer: peer, To: remote, Replace: req.Replace}
+	if remote.Identity, err = wanted.Identity(ctx, v, s.probeIceLink); err != nil {
+		return op, err
+	}
+
 	old := v.Graph.FindLink(req.From, remote.Identity)
 	repairs := old != nil && old.Remote != nil && linktarget.CreatedAgain(old.Remote, &remote)
 	if repairs && !req.Replace { // the link keeps its backlog, and its cost unless the request has one
@@ -208,9 +218,9 @@ func (s *linkService) viewFor(ctx context.Context, req api.NewLink) (*fsm.View, 
 // clusterTarget looks up a topic of another cluster. If op changes the cost of an existing link, and that cluster does
 // not respond, the link keeps its target.
 func (s *linkService) clusterTarget(ctx context.Context, v *fsm.View, op fsm.Link, cluster, name string) (topics.Remote, error) {
-	old := v.Graph.FindLink(op.From, federation.Identity(cluster, name))
-	exists := old != nil && old.Remote != nil && old.Remote.Cluster != ""
-	if !exists || !op.Replace || op.Cost == old.Cost {
+	peer, _ := v.Cluster(cluster)
+	old := linktarget.ToCluster(v.Graph, op.From, peer, name)
+	if old == nil || !op.Replace || op.Cost == old.Cost {
 		return linktarget.Remote(ctx, s.clusters, permissionsIn(ctx), cluster, name)
 	}
 	ctx, cancel := withLookupLimit(ctx)
@@ -296,6 +306,10 @@ func linkTarget(v *fsm.View, from, to string) (topics.Identity, bool) {
 		if i := slices.IndexFunc(t.Links, named); i >= 0 {
 			return v.Graph.TargetIdentity(t.Links[i]), true
 		}
+	}
+	peer, _ := v.Cluster(cluster) // links are shown under only one name of their cluster
+	if l := linktarget.ToCluster(v.Graph, from, peer, name); l != nil {
+		return l.Remote.Identity, true
 	}
 	return local, false
 }

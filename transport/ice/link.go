@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"floe/fsm"
@@ -83,6 +84,31 @@ func (f *Service) FindTopic(ctx context.Context, target *proto.Proxy) (local boo
 	name, isLink := strings.CutSuffix(link.Identity.Name, linkSuffix)
 	back := isLink && link.Identity.Category == v.Graph.Instance() && f.issued(ctx, &link)
 	return back && target.Identity.Name == topicPrefix+name && target.Identity.Category == v.Graph.Instance(), nil
+}
+
+// LeadsTo reports whether target, a topic of another server, is the topic to of another cluster: only that cluster has a
+// link object that is named by its ids. It fails if it cannot tell. direct selects the endpoints that a link would call.
+func (f *Service) LeadsTo(ctx context.Context, target *proto.Proxy, to topics.Remote,
+	direct func(context.Context, *proto.Proxy) (*proto.Proxy, error)) (same bool, err error) {
+	target, err = direct(ctx, target)
+	if err != nil {
+		return false, err
+	}
+	link, err := f.fetchLinkProxy(ctx, target)
+	if err != nil {
+		return false, err
+	}
+
+	link.Identity = proto.Identity{Category: to.Cluster, Name: strconv.FormatUint(uint64(to.Topic), 10)}
+	byID, err := direct(ctx, &link)
+	if err != nil {
+		return false, err
+	}
+	_, err = call(ctx, f.config.Caller, byID, "ice_ping", proto.ModeIdempotent, nil)
+	if errors.As(err, new(*proto.NotExistError)) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // issued reports whether a proxy that a server has just returned comes from this cluster. One shared endpoint is no

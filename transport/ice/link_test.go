@@ -196,3 +196,44 @@ func TestTargetIsLocalOnlyIfAllEndpointsOfItsLinkObjectAre(t *testing.T) {
 		}
 	})
 }
+
+// farServer is a Caller for a server that has every topic, and one other object.
+type farServer struct {
+	object  proto.Identity
+	pingErr error
+}
+
+func (s farServer) Call(_ context.Context, p *proto.Proxy, operation string, _ byte, _ proto.Context, _ []byte) (proto.Reply, error) {
+	if operation == getLinkProxy {
+		return proto.Reply{Encaps: proxyResult(proto.NewProxy(obj("IceStorm", "b.link"), p.Endpoints...))}, nil
+	}
+	if p.Identity != s.object {
+		return proto.Reply{Status: proto.StatusObjectNotExist}, s.pingErr
+	}
+	return proto.Reply{}, s.pingErr
+}
+
+func TestLeadsToTellsAClusterFromItsNamesakeAndFromSilence(t *testing.T) {
+	refused := errors.New("connection refused")
+	unchanged := func(_ context.Context, p *proto.Proxy) (*proto.Proxy, error) { return p, nil }
+	for _, c := range []struct {
+		name        string
+		caller      Caller
+		same, fails bool
+	}{
+		{name: "the cluster", caller: farServer{object: obj("S", "7")}, same: true},
+		{name: "a namesake", caller: farServer{object: obj("N", "7")}},
+		{name: "manager down", caller: stubCaller{err: refused}, fails: true},
+		{name: "publish adapter down", caller: farServer{pingErr: refused}, fails: true},
+	} {
+		memnet.Run(t, c.name, func(t *testing.T) {
+			f := startService(t, newGroup(t, "IceStorm"), func(config *Config) { config.Caller = c.caller })
+			target := proto.NewProxy(obj("IceStorm", "topic.b"), proto.Endpoint{Type: proto.EndpointTCP, Host: "far", Port: 9})
+
+			same, err := f.LeadsTo(t.Context(), &target, topics.Remote{Cluster: "S", Topic: 7}, unchanged)
+			if same != c.same || (err != nil) != c.fails {
+				t.Errorf("got %v, %v", same, err)
+			}
+		})
+	}
+}

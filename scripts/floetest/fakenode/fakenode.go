@@ -86,6 +86,9 @@ func completeFunctions(c *http.Config) {
 	if c.FindIceTopic == nil {
 		c.FindIceTopic = func(context.Context, *proto.Proxy) (bool, error) { return false, errAbsent }
 	}
+	if c.ProbeIceLink == nil {
+		c.ProbeIceLink = func(context.Context, *proto.Proxy, topics.Remote) (bool, error) { return false, errAbsent }
+	}
 	if c.IceLinkWarning == nil {
 		c.IceLinkWarning = func(context.Context, *proto.Proxy) string { return "" }
 	}

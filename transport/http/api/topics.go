@@ -76,8 +76,8 @@ type NewLink struct {
 	Cluster string `json:"cluster,omitempty"`
 	// Messages makes the link convert events to RMR messages. To is then MTYPE or MTYPE/SUBID.
 	Messages bool `json:"messages,omitempty"`
-	// Cost is 0 if it is missing, but an existing link to another cluster or server then keeps its own. The Go client
-	// always sends it.
+	// Cost is 0 if it is missing, but an existing link to another cluster or server then keeps its own. The Go client's
+	// Link always sends it.
 	Cost int32 `json:"cost"`
 	// Replace changes the cost, and with At the address, if the link already exists. The link keeps its backlog.
 	Replace bool `json:"replace,omitempty"`

@@ -126,6 +126,18 @@ func (c *Client) Link(ctx context.Context, l api.NewLink) (api.Link, error) {
 	return change[api.Link](ctx, c, http.MethodPost, "/v1/links", nil, l)
 }
 
+// LinkWithoutCost is like Link, but ignores l.Cost. A link to another cluster or server that it replaces keeps its cost.
+func (c *Client) LinkWithoutCost(ctx context.Context, l api.NewLink) (api.Link, error) {
+	if err := checkText(l.From, l.To, l.Cluster, l.At); err != nil {
+		return api.Link{}, err
+	}
+	body := struct {
+		api.NewLink
+		Cost *int32 `json:"cost,omitempty"`
+	}{NewLink: l}
+	return change[api.Link](ctx, c, http.MethodPost, "/v1/links", nil, body)
+}
+
 // Unlink removes a link. to is the target's name as in [api.Link].
 func (c *Client) Unlink(ctx context.Context, from, to string) error {
 	return c.discard(ctx, "/v1/links", url.Values{"from": {from}, "to": {to}})

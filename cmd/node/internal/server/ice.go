@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"floe/topics"
 	"floe/transport/certs"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
@@ -119,6 +120,11 @@ func (n *Node) findIceTopic(ctx context.Context, target *proto.Proxy) (local boo
 		target = direct
 	}
 	return n.ice.FindTopic(ctx, target)
+}
+
+// probeIceLink reports whether the target of an Ice link is the topic to of another cluster.
+func (n *Node) probeIceLink(ctx context.Context, target *proto.Proxy, to topics.Remote) (same bool, err error) {
+	return n.ice.LeadsTo(ctx, target, to, n.sender.LinkTarget)
 }
 
 // newDiscovery creates the service's discovery plug-in, if it has one.

@@ -283,7 +283,7 @@ func (n *Node) makeHTTP() error {
 		Certificates: n.tls, Principals: principalsAPI{n.keeper, n.federation}, ListCertificates: n.keeper.List,
 		MemberCertificates: n.keeper.MemberCertificates,
 
-		OldManager: readRtmgr, ExportIceStorm: n.exportIceStorm, FindIceTopic: n.findIceTopic,
+		OldManager: readRtmgr, ExportIceStorm: n.exportIceStorm, FindIceTopic: n.findIceTopic, ProbeIceLink: n.probeIceLink,
 		IceLinkWarning: n.sender.LinkWarning,
 
 		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax, Redeliver: n.redeliver, Absence: n.absence,

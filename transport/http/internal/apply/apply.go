@@ -90,7 +90,7 @@ func (e Engine) plan(ctx context.Context, d *desired, req api.ApplyFiles) (*appl
 	p.requester = caller.Administrator
 	p.grantChecker = func() func(access.Grant) []string { return e.Observer.GrantChecker(ctx, p.after) }
 	p.connected = sync.OnceValue(func() map[string]bool { return e.Observer.ConnectedTopics(ctx) })
-	discover := e.Clusters.Discover
+	discover, probe := e.Clusters.Discover, skipSilent(e.ProbeIceLink)
 	if caller.MayContact {
 		p.recreated = p.recreatedTargets(ctx, e.Clusters, d)
 		p.remote = p.targetFinder(d, func(cluster, topic string) (topics.Remote, error) {
@@ -101,11 +101,12 @@ func (e Engine) plan(ctx context.Context, d *desired, req api.ApplyFiles) (*appl
 		})
 	} else {
 		assumed := &assumedClusters{plan: p} // takes one call at a time, so nothing is looked up ahead
-		discover = assumed.Discover
+		discover, probe = assumed.Discover, assumed.probe
 		p.remote = p.targetFinder(&desired{}, func(cluster, topic string) (topics.Remote, error) {
 			return linktarget.Remote(ctx, assumed, p.permissions, cluster, topic)
 		})
 	}
+	p.linkIdentity = func(l linktarget.ClusterLink) (topics.Identity, error) { return l.Identity(ctx, v, probe) }
 	p.discover = func(name string, addresses []string) (fsm.Peer, error) { return discover(ctx, name, addresses) }
 	if err := p.compare(d, e.RouteOptions); err != nil {
 		return nil, err

@@ -23,6 +23,8 @@ type Engine struct {
 	State    State
 	Observer Observer
 	Clusters Clusters
+	// ProbeIceLink finds out where an Ice link leads before a file converts or doubles it.
+	ProbeIceLink linktarget.Probe
 	// RouteOptions returns the node's options for parsing route files.
 	RouteOptions func(*fsm.View) routing.Options
 	// WireError converts an error to the form that the client receives.

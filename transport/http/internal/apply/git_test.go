@@ -107,7 +107,7 @@ func TestReaderDiffsWhatItMayExportAndNothingElse(t *testing.T) {
 	w := configured(t, func(c *floehttp.Config) { c.Clusters = contacts })
 	undo := w.applyWith(t, apitest.Files("r", routeOut), "Floe-Undo", "ask").Undo
 	export := slices.DeleteFunc(w.export(t), func(f api.File) bool { return f.Name == "access.txt" })
-	change := apitest.Pruning(apitest.Files("m", oneMEID, "g", `create A N; link A east/X 3; link N east/X; link A west/X
+	change := apitest.Pruning(apitest.Files("m", oneMEID, "g", `create A N; link A east/X 3; link N east/X; link A west/Y
 		clusters add east h3; clusters add west h4; policy set A --durable`))
 	want := w.ApplyFiles(t, apitest.Checking(change))
 	w.group.Must(fsm.SetToken{Token: fsm.Token{Name: "reader", Role: fsm.RoleRead, Hash: fsm.HashToken("reader")}})

@@ -8,7 +8,6 @@ import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
-	"floe/transport/federation"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/diff"
 	"floe/transport/http/internal/linktarget"
@@ -134,7 +133,7 @@ func (g *graphPlan) link(req api.NewLink) error {
 		*op.Remote, err = linktarget.Messages(req)
 	case req.Cluster != "":
 		op.Remote = new(topics.Remote)
-		*op.Remote, err = g.remote(req.Cluster, req.To)
+		*op.Remote, err = g.clusterTarget(req)
 	default:
 		op.To = req.To
 	}
@@ -152,9 +151,14 @@ func (g *graphPlan) isLocal(req api.NewLink) bool {
 }
 
 // isRegistered reports whether a cluster has that name, or gets it from the files.
-func (g *graphPlan) isRegistered(cluster string) bool {
-	_, registered := g.view.Cluster(cluster)
-	return registered || g.peers[cluster].ID != ""
+func (g *graphPlan) isRegistered(cluster string) bool { return g.peer(cluster).ID != "" }
+
+// peer returns the cluster that has a name, or gets it from the files. Its ID is "" if there is none.
+func (g *graphPlan) peer(name string) fsm.Peer {
+	if peer, registered := g.view.Cluster(name); registered {
+		return peer
+	}
+	return g.peers[name]
 }
 
 // existingThroughIce returns the remote link that req would replace, if either of them has an address.
@@ -201,8 +205,19 @@ func (g *graphPlan) iceTarget(req api.NewLink, old *topics.Link) (*topics.Remote
 	if !g.isRegistered(req.Cluster) {
 		return old.Remote, nil
 	}
-	target, err := g.remote(req.Cluster, req.To)
+	target, err := g.clusterTarget(req)
 	return &target, err
+}
+
+// clusterTarget returns the target of a link that does not lead to its cluster yet.
+func (g *graphPlan) clusterTarget(req api.NewLink) (topics.Remote, error) {
+	target, err := g.remote(req.Cluster, req.To)
+	if err != nil || !g.permissions.Allows(access.Manage, req.From) { // the link will be refused
+		return target, err
+	}
+
+	target.Identity, err = g.linkIdentity(linktarget.ClusterLink{From: req.From, Peer: g.peer(req.Cluster), To: target})
+	return target, err
 }
 
 // localTopics returns the ends of a link that are topics of this cluster.
@@ -237,17 +252,8 @@ func (g *graphPlan) existing(req api.NewLink) *topics.Link {
 		if l := graph.FindLink(req.From, linktarget.Local(graph, req.To)); l != nil && l.Remote == nil {
 			return l
 		}
-	default: // a cluster may be registered under several names
-		peer, _ := g.view.Cluster(req.Cluster)
-		for _, alias := range g.view.Clusters {
-			if alias.ID != peer.ID {
-				continue
-			}
-			l := graph.FindLink(req.From, federation.Identity(alias.Name, req.To))
-			if l != nil && l.Remote != nil && l.Remote.Cluster == peer.ID {
-				return l
-			}
-		}
+	default:
+		return linktarget.ToCluster(graph, req.From, g.peer(req.Cluster), req.To)
 	}
 	return nil
 }

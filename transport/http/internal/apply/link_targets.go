@@ -8,6 +8,7 @@ import (
 	"floe/topics"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/linktarget"
+	"floe/transport/ice/proto"
 )
 
 // maxSilence limits how long another cluster that does not answer can delay an apply that needs nothing from it.
@@ -116,4 +117,20 @@ func (p *applyPlan) newTargets(d *desired, cluster string) (names []string) {
 		}
 	}
 	return names
+}
+
+// skipSilent returns a probe that waits only once for each server that does not respond. It takes one call at a time.
+func skipSilent(probe linktarget.Probe) linktarget.Probe {
+	silent := map[string]bool{}
+	return func(ctx context.Context, topic *proto.Proxy, to topics.Remote) (bool, error) {
+		server := *topic
+		server.Identity.Name = "server"
+		if silent[server.String()] {
+			return false, context.DeadlineExceeded
+		}
+
+		same, err := probe(ctx, topic, to)
+		silent[server.String()] = err != nil && ctx.Err() != nil
+		return same, err
+	}
 }

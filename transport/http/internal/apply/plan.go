@@ -19,6 +19,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/http/internal/diff"
 	"floe/transport/http/internal/imported"
+	"floe/transport/http/internal/linktarget"
 	"floe/transport/http/internal/plan"
 	"floe/transport/slice"
 )
@@ -63,6 +64,7 @@ type applyPlan struct {
 	grantChecker func() func(access.Grant) []string // see Observer
 	discover     func(cluster string, addresses []string) (fsm.Peer, error)
 	remote       func(cluster, topic string) (topics.Remote, error)
+	linkIdentity func(linktarget.ClusterLink) (topics.Identity, error)
 	recreated    map[uint64]*topics.Remote // see recreatedTargets
 	connected    func() map[string]bool    // see Observer
 	imports      imported.Keeper
@@ -254,7 +256,7 @@ func withoutPart(err error) error {
 	plain := *refused
 	plain.Part, plain.Detail = 0, strings.Replace(plain.Detail, "or force it", "or keep the topic", 1)
 	if plain.Kind == fsm.ErrCluster && plain.Detail == "" {
-		plain.Detail = "if that is its successor, first run floe clusters add with --replace"
+		plain.Detail = "choose another name; if that is its successor, first run floe clusters add with --replace"
 	}
 	return &plain
 }

@@ -3,11 +3,13 @@ package apply
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/federation"
+	"floe/transport/ice/proto"
 )
 
 // assumedClusters takes the place of the other clusters in the dry run of a caller who may only read, and so must not
@@ -33,4 +35,9 @@ func (a *assumedClusters) Topic(_ context.Context, cluster, topic string) (topic
 	a.topics++
 	unused := math.MaxInt64 - a.topics
 	return topics.Remote{Identity: federation.Identity(cluster, topic), Cluster: id, Topic: unused}, nil
+}
+
+func (a *assumedClusters) probe(context.Context, *proto.Proxy, topics.Remote) (same bool, err error) {
+	a.plan.warn("not checked without the role %s: where the links with an Ice address lead", fsm.RoleOperate)
+	return false, errors.ErrUnsupported
 }

@@ -135,7 +135,8 @@ func (p *applyPlan) admit(v *fsm.View, op fsm.Op) (fsm.Op, error) {
 		return stored.Op(), err
 	case fsm.Link:
 		if p.permissions != nil && o.Remote != nil && o.Remote.Cluster != "" { // a grant covers the name, not the id
-			to, err := p.remote(o.Remote.Identity.Category, topics.TopicName(o.Remote.Identity))
+			to, err := p.remote(v.ServerName(o.Remote), topics.TopicName(o.Remote.Identity))
+			to.Identity = o.Remote.Identity
 			o.Remote = &to
 			return o, err
 		}

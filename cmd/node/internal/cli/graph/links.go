@@ -31,8 +31,8 @@ With --at, TO is INSTANCE/TOPIC of an IceStorm or another Ice server, which must
 respond and have that topic. The address is its endpoints or @ADAPTER, after any
 proxy options: '-s:ssl -h HOST -p 10001'. With --replace, a link keeps its backlog.
 Without COST, one to another cluster or server keeps its cost too, and any other
-gets 0. Without --at it keeps its address, unless a cluster is registered as
-INSTANCE: it then leads to that cluster.`,
+gets 0. Without --at it keeps its address, unless TO names the registered
+cluster that it reaches, which converts it.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("replace", false, "change the cost or address of an existing link atomically")
 				f.Var(flagvalue.Text(""), "at", "link to a topic of the Ice server at this `ADDRESS`")
@@ -68,20 +68,24 @@ func runLink(ctx context.Context, s *command.Session, c *command.Call) error {
 	if err != nil {
 		return err
 	}
-	to := s.Client
+	send := s.Client.Link
 	mayBeRemote := req.Cluster != "" || strings.Contains(req.To, "/")
 	if mayBeRemote && !req.Messages {
-		to = farClient(s)
-		defer to.Close()
+		far := farClient(s)
+		defer far.Close()
+		send = far.Link
 
 		const withCost = 3 // FROM TO COST
 		if req.Replace && len(c.Args) < withCost {
 			if req.Cost, err = remoteCost(ctx, s, req); err != nil {
 				return err
 			}
+			if req.Cost == 0 { // the node may know the link under another name
+				send = far.LinkWithoutCost
+			}
 		}
 	}
-	link, err := to.Link(ctx, req)
+	link, err := send(ctx, req)
 	if err == nil && link.Warnings == nil { // a node of v0.14.0 sends none
 		link.Warnings = link.WarningsFor(req)
 	}
