@@ -371,7 +371,8 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "GET /v1/top", id: "top", role: fsm.RoleRead, grant: byHandler,
 			handler: call(s.traffic.top),
 			summary: "Return the counters of all nodes, summed by topic, link, endpoint and route.",
-			params:  []param{aString.named("topic", "list this topic even if it is not among the 1,000 busiest").repeat()}},
+			params: []param{aString.named("topic", "list this topic even if it is not among the 1,000 busiest").repeat(),
+				aBool.named("wide", "list the 10,000 busiest topics")}},
 	}, s.traces, []endpoint{
 		{pattern: "GET /v1/members", id: "members", role: fsm.RoleRead, grant: byHandler, local: true,
 			handler: call(s.members.list),

@@ -30,6 +30,7 @@ type router struct {
 
 	denied    atomic.Uint64 // requests rejected by access control
 	deniedLog seldom.Lines[string]
+	repeats   httpguard.Repeats
 }
 
 // apiHandler returns the handler of the API listener.
@@ -112,6 +113,9 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 	}
 	if err := cmp.Or(e.checkQuery(r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
 		return err
+	}
+	if rt.repeats.Seen(r) {
+		return errorf(api.UnknownOutcome, "this request has arrived before, but its response was lost")
 	}
 	if e.requestType == bytesType { // an upload may take as long as the client's timeout
 		deadline := time.Now().Add(requestTimeout(r) + bodyTimeout)

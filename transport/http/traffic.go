@@ -74,7 +74,7 @@ func allTraffic(v *fsm.View, stats delivery.Stats, streams map[topics.ID]deliver
 
 // top sums the counters of all nodes. It needs no leader.
 func (s *trafficService) top(ctx context.Context, r *http.Request) (api.Top, error) {
-	out := top.Collect(ctx, s.allNodes, permissionsIn(ctx), queryOf(r).Values["topic"])
+	out := top.Collect(ctx, s.allNodes, permissionsIn(ctx), top.Query{Named: queryOf(r).Values["topic"], Wide: queryOf(r).flag("wide")})
 	out.Node = s.replica.node.ID()
 	return out, nil
 }

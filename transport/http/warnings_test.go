@@ -7,7 +7,9 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/scripts/floetest/apitest"
 	floehttp "floe/transport/http"
+	"floe/transport/http/api"
 )
 
 func TestDestroyWarnsOfLinksFromOtherClusters(t *testing.T) {
@@ -69,6 +71,20 @@ func TestResponsesCarryTheWarningsOfTheCommands(t *testing.T) {
 		got := w.withToken(t, "root", row.request)
 		if !strings.HasPrefix(got, "200") || !strings.Contains(got, row.want) || strings.Contains(got, "warning") != (row.want != "") {
 			t.Errorf("%s: got %s", row.request, got)
+		}
+	}
+}
+
+func TestChangeThatABrowserSendsAgainActsOnce(t *testing.T) {
+	w := newFixture(t)
+	create := func(name, id string) string {
+		return apitest.Kind(w.Send(t, "POST", "/v1/topics", api.NewTopic{Name: name}, "Floe-Request-Id", id).Body.String())
+	}
+	for _, step := range []struct{ name, id, want string }{
+		{"one", "1", ""}, {"two", "2", ""}, {"again", "1", "unknown_outcome"}, {"three", "", ""}, {"four", "", ""},
+	} {
+		if got := create(step.name, step.id); got != step.want || (w.group.View().Graph.Topic(step.name) == nil) != (got != "") {
+			t.Errorf("%+v: got %q", step, got)
 		}
 	}
 }

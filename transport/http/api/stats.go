@@ -118,6 +118,9 @@ type LinkTraffic struct {
 // TopLimit limits what each node contributes to [Top]: busy topics, other topics with a backlog, links, endpoints and routes.
 const TopLimit = 1000
 
+// WideTopLimit replaces TopLimit for the busy topics and their links if [Top.Wide] is set.
+const WideTopLimit = 10 * TopLimit
+
 // Top sums the counters of all nodes since they started. Compute rates from two successive responses.
 type Top struct {
 	// Node is the id of the responding node.
@@ -137,6 +140,8 @@ type Top struct {
 	Topics []TopicTraffic `json:"topics"`
 	// Truncated is set if Topics may omit a topic that has had events. Otherwise the counters of any other topic are 0.
 	Truncated bool `json:"truncated,omitempty"`
+	// Wide is set if the request has asked for more topics.
+	Wide bool `json:"wide,omitempty"`
 	// Endpoints holds the destinations of RMR messages. Routes holds the busiest routes of each node, sorted by message
 	// type and subscription id.
 	Endpoints []EndpointTraffic `json:"endpoints"`

@@ -51,6 +51,11 @@ func (c *Client) Top(ctx context.Context) (api.Top, error) {
 	return get[api.Top](ctx, c, "/v1/top", nil)
 }
 
+// WideTop is like [Client.Top], with ten times as many topics. Nodes of v0.14.0 and older refuse it.
+func (c *Client) WideTop(ctx context.Context) (api.Top, error) {
+	return get[api.Top](ctx, c, "/v1/top", url.Values{"wide": {"true"}})
+}
+
 // WatchEvent is one event of a watch. Exactly one of Change, Gap and Progress is set.
 type WatchEvent struct {
 	// Index is the index up to which all changes have been reported.

@@ -18,10 +18,8 @@ type Nodes interface {
 	Reports(ctx context.Context, queries map[string]Query) map[string]Report
 }
 
-// Collect sums the counters of all nodes, as far as p may see them. The named topics are listed if they exist.
-// The caller sets Node.
-func Collect(ctx context.Context, nodes Nodes, p *access.Permissions, named []string) api.Top {
-	query := Query{Named: named}
+// Collect sums the counters of all nodes, as far as p may see them. It sets the query's Grant. The caller sets Node.
+func Collect(ctx context.Context, nodes Nodes, p *access.Permissions, query Query) api.Top {
 	if p != nil {
 		query.Grant = new(p.Grant())
 	}
@@ -31,7 +29,7 @@ func Collect(ctx context.Context, nodes Nodes, p *access.Permissions, named []st
 	}
 	reports := nodes.Reports(ctx, queries)
 
-	out := api.Top{Nodes: []string{}, Missing: []string{}, Topics: []api.TopicTraffic{}}
+	out := api.Top{Nodes: []string{}, Missing: []string{}, Topics: []api.TopicTraffic{}, Wide: query.Wide}
 	sums := topicSums{}
 	for _, id := range slices.Sorted(maps.Keys(queries)) {
 		r, responded := reports[id]
@@ -51,7 +49,7 @@ func Collect(ctx context.Context, nodes Nodes, p *access.Permissions, named []st
 	}
 
 	if out.Truncated {
-		sums.keepBusiest(named)
+		sums.keepBusiest(query)
 		sums.complete(ctx, nodes, query.Grant, reports)
 	}
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
@@ -146,15 +144,15 @@ func sumLinks(a, b *api.TopicTraffic) (all []api.LinkTraffic) {
 }
 
 // keepBusiest deletes the topics beyond the limit, unless they are named or have a backlog.
-func (s topicSums) keepBusiest(named []string) {
-	if len(s) <= api.TopLimit {
+func (s topicSums) keepBusiest(q Query) {
+	if len(s) <= q.limit() {
 		return
 	}
 	all := slices.SortedFunc(maps.Values(s), func(a, b *Topic) int {
 		return cmp.Or(cmp.Compare(b.Recent, a.Recent), cmp.Compare(a.Idle, b.Idle), cmp.Compare(a.Name, b.Name))
 	})
-	for _, t := range all[api.TopLimit:] {
-		if t.Queued == 0 && !slices.Contains(named, t.Name) {
+	for _, t := range all[q.limit():] {
+		if t.Queued == 0 && !slices.Contains(q.Named, t.Name) {
 			delete(s, t.Name)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"floe/topics"
-	"floe/transport/http/api"
 )
 
 // rank is what orders the topics: more recent events come first, then a later last event, then the older topic.
@@ -26,19 +25,20 @@ func compareRanks(a, b rank) int {
 	return cmp.Compare(a.id, b.id)
 }
 
-// ranking keeps the best [api.TopLimit] of the ranks that are added.
+// ranking keeps the best of the ranks that are added.
 type ranking struct {
-	kept []rank
-	// overflowed is set once a rank has been left out. kept then starts with api.TopLimit sorted ranks.
+	limit int
+	kept  []rank
+	// overflowed is set once a rank has been left out. kept then starts with limit sorted ranks.
 	overflowed bool
 }
 
 func (r *ranking) add(next rank) {
-	if r.overflowed && compareRanks(next, r.kept[api.TopLimit-1]) >= 0 {
+	if r.overflowed && compareRanks(next, r.kept[r.limit-1]) >= 0 {
 		return
 	}
 	r.kept = append(r.kept, next)
-	if len(r.kept) == 2*api.TopLimit {
+	if len(r.kept) == 2*r.limit {
 		r.best()
 	}
 }
@@ -46,8 +46,8 @@ func (r *ranking) add(next rank) {
 // best returns the ranks in order.
 func (r *ranking) best() []rank {
 	slices.SortFunc(r.kept, compareRanks)
-	if len(r.kept) > api.TopLimit {
-		r.kept = r.kept[:api.TopLimit]
+	if len(r.kept) > r.limit {
+		r.kept = r.kept[:r.limit]
 		r.overflowed = true
 	}
 	return r.kept

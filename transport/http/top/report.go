@@ -30,6 +30,16 @@ type Query struct {
 	Named []string `json:"named,omitempty"`
 	// Only, if not empty, requests these topics and nothing else.
 	Only []string `json:"only,omitempty"`
+	// Wide selects [api.WideTopLimit].
+	Wide bool `json:"wide,omitempty"`
+}
+
+// limit returns how many busy topics, and how many links, to list.
+func (q Query) limit() int {
+	if q.Wide {
+		return api.WideTopLimit
+	}
+	return api.TopLimit
 }
 
 // Report holds one node's counters.
@@ -92,7 +102,7 @@ func (s Source) Report(q Query) Report {
 	out := Report{FollowsQuery: true}
 	var listed []rank
 	if len(q.Only) == 0 {
-		listed = s.choose(permissions, &out)
+		listed = s.choose(permissions, q, &out)
 	}
 	listed = s.withNames(listed, slices.Concat(q.Named, q.Only))
 
@@ -101,7 +111,7 @@ func (s Source) Report(q Query) Report {
 		out.Subjects.Counts = CountsOf(new(streams[0]))
 	}
 
-	room := api.TopLimit
+	room := q.limit()
 	for _, r := range listed {
 		t := s.View.Graph.ByID(r.id)
 		if t == nil || !permissions.Allows(access.See, t.Name) {
@@ -121,11 +131,11 @@ func (s Source) Report(q Query) Report {
 }
 
 // choose returns the busiest topics, and then others with a backlog. It sets the totals and Truncated in out.
-func (s Source) choose(permissions *access.Permissions, out *Report) []rank {
+func (s Source) choose(permissions *access.Permissions, q Query, out *Report) []rank {
 	queued := s.Streams.Backlogs()
 	maps.DeleteFunc(queued, func(id topics.ID, _ uint64) bool { return !s.sees(permissions, id) })
 
-	var busiest ranking
+	busiest := ranking{limit: q.limit()}
 	total, incoming := s.Hub.EachUsage(func(u *delivery.Usage) {
 		if permissions != nil {
 			if !permissions.Allows(access.See, u.Name) {
@@ -159,7 +169,7 @@ func (s Source) choose(permissions *access.Permissions, out *Report) []rank {
 
 		switch {
 		case isListed[id]:
-		case len(listed) == api.TopLimit:
+		case len(listed) == q.limit():
 			out.Truncated = true
 		default: // all its events came from other nodes
 			isListed[id] = true
@@ -167,7 +177,7 @@ func (s Source) choose(permissions *access.Permissions, out *Report) []rank {
 		}
 	}
 
-	if out.Truncated {
+	if out.Truncated && !q.Wide {
 		listed = withoutLongIdle(listed)
 	}
 	return append(listed, largestBacklogs(queued, idsOf(listed))...)

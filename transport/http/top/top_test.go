@@ -125,7 +125,7 @@ func (c *cluster) subscribe(node string, names ...string) *native.Subscriber {
 
 // top returns the response, and its topics by name.
 func (c *cluster) top(p *access.Permissions, named ...string) (api.Top, map[string]api.TopicTraffic) {
-	out, byName := top.Collect(c.t.Context(), c, p, named), map[string]api.TopicTraffic{}
+	out, byName := top.Collect(c.t.Context(), c, p, top.Query{Named: named}), map[string]api.TopicTraffic{}
 	for _, t := range out.Topics {
 		byName[t.Name] = t
 	}
@@ -394,7 +394,7 @@ func BenchmarkCollect(b *testing.B) {
 	c.publish("n1", 1, numbered(used)...)
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := json.Marshal(top.Collect(b.Context(), c, nil, []string{"t5"})); err != nil {
+		if _, err := json.Marshal(top.Collect(b.Context(), c, nil, top.Query{Named: []string{"t5"}})); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -418,7 +418,7 @@ func TestCollectSumsEveryCounter(t *testing.T) {
 				Dropped: n, Queued: n, Failing: int(n), FailingGroups: int(n), Recent: n, Links: links}}}}
 	}
 	b, c := api.LinkTraffic{To: "b", Forwarded: 1}, api.LinkTraffic{To: "c", Forwarded: 2}
-	got := top.Collect(t.Context(), fixed{"n1": report(1, true, b), "n2": report(10, false, c)}, nil, nil)
+	got := top.Collect(t.Context(), fixed{"n1": report(1, true, b), "n2": report(10, false, c)}, nil, top.Query{})
 
 	sum := report(11, true, b, c)
 	check(t, "response", got, api.Top{Nodes: []string{"n1", "n2"}, Missing: []string{"n3"}, Events: sum.Events, Messages: sum.Messages,

@@ -143,6 +143,9 @@ type routeRate struct {
 	Messages perSecond `json:"messages"`
 }
 
+// frequent is the longest interval within which api.TopicTraffic.Recent covers all events.
+const frequent = 2 * time.Second
+
 func runTop(ctx context.Context, s *command.Session, c *command.Call) error {
 	limit := c.Number("count")
 	switch {
@@ -157,7 +160,13 @@ func runTop(ctx context.Context, s *command.Session, c *command.Call) error {
 	if interval <= 0 {
 		return command.Usagef("--interval must be above 0, such as 1s")
 	}
-	prev, err := takeSample(ctx, s)
+	prev, err := takeSample(ctx, s, s.Client.Top)
+	read := s.Client.Top
+	// A rate needs its topic in both samples. Frequent ones catch up with a topic that becomes busy, but others would miss it.
+	if err == nil && prev.top.Truncated && (limit == 1 || interval > frequent) {
+		read = s.Client.WideTop
+		prev, err = takeSample(ctx, s, read)
+	}
 	if err != nil {
 		return err
 	}
@@ -167,7 +176,7 @@ func runTop(ctx context.Context, s *command.Session, c *command.Call) error {
 		case <-ctx.Done():
 			return nil // stopped by the user
 		}
-		now, err := takeSample(ctx, s)
+		now, err := takeSample(ctx, s, read)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -192,11 +201,11 @@ type topSample struct {
 }
 
 // takeSample requests the counters and the status concurrently, as each request may wait for an unresponsive node.
-func takeSample(ctx context.Context, s *command.Session) (sample topSample, err error) {
+func takeSample(ctx context.Context, s *command.Session, read func(context.Context) (api.Top, error)) (sample topSample, err error) {
 	var wg sync.WaitGroup
 	var statusErr error
 	wg.Go(func() { sample.status, statusErr = s.Client.Status(ctx) })
-	sample.top, err = s.Client.Top(ctx)
+	sample.top, err = read(ctx)
 	sample.at = time.Now()
 	wg.Wait()
 	return sample, cmp.Or(err, statusErr)

@@ -2,7 +2,9 @@ package monitor
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,5 +52,38 @@ func TestTopCountsEveryPublishAndNeverFalls(t *testing.T) {
 	rates := ratesOf(api.Top{Nodes: got.Nodes}, got, 2*time.Second)
 	if text := rates.text(); !regexp.MustCompile(`2.0 +2.0 +2.0 +0.0 +0 +all that name no topic`).MatchString(text) {
 		t.Errorf("no row for subjects in\n%s", text)
+	}
+}
+
+func TestSingleSampleHasARateForEachOfManyTopics(t *testing.T) {
+	_, address := clitest.StartNode(t, "--nats", "127.0.0.1:0")
+	names := make([]string, api.TopLimit+200)
+	for i := range names {
+		names[i] = fmt.Sprint("t", i)
+	}
+	clitest.MustRun(t, address, append([]string{"create"}, names...)...)
+	conn, err := nats.Connect(clitest.StatusOf(t, address).Listeners["nats"], nats.Timeout(time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for _, name := range names {
+		err = errors.Join(err, conn.Publish(name, nil))
+	}
+	if err := errors.Join(err, conn.FlushTimeout(time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+
+	got, _ := clitest.MustRun(t, address, "top", "--once", "--interval", "1ms", "--rows", "5000", "--json")
+	if listed := strings.Count(got, `"name":"t`); listed != len(names) || strings.Contains(got, `"published":null`) {
+		t.Errorf("%d of %d topics are listed, or a rate is unknown: %.300s", listed, len(names), got)
+	}
+}
+
+func TestTopicWithAnUnknownRateComesBeforeIdleOnes(t *testing.T) {
+	was := api.Top{Truncated: true, Topics: []api.TopicTraffic{{Name: "busy"}, {Name: "idle", Published: 1}}}
+	now := api.Top{Topics: []api.TopicTraffic{{Name: "busy", Published: 1}, {Name: "idle", Published: 1}, {Name: "woken", Published: 9}}}
+	if got := ratesOf(was, now, time.Minute).Topics; got[0].Name != "busy" || got[1].Name != "woken" {
+		t.Errorf("got %+v", got)
 	}
 }

@@ -59,7 +59,7 @@ func (r *topRates) addTopics(prev, now api.Top, between span) {
 			links[ends{t.Name, l.To, l.Remote}] = l.Forwarded
 		}
 	}
-	complete := !prev.Truncated && len(prev.Topics) < api.TopLimit // a node of v0.14.0 does not set Truncated
+	complete := !prev.Truncated && (prev.Wide || len(prev.Topics) < api.TopLimit) // a node of v0.14.0 does not set Truncated
 
 	linked := map[string]perSecond{} // by target, the events over links within the cluster
 	for _, t := range now.Topics {
@@ -112,7 +112,7 @@ func (r *topRates) addRoutes(prev, now []api.RouteTraffic, between span) {
 // response, which is by name.
 func (r *topRates) sort() {
 	slices.SortStableFunc(r.Topics, func(a, b topicRate) int {
-		return cmp.Or(cmp.Compare(b.load(), a.load()), cmp.Compare(b.Queued, a.Queued), cmp.Compare(b.Failing, a.Failing))
+		return cmp.Or(compareRates(b.load(), a.load()), cmp.Compare(b.Queued, a.Queued), cmp.Compare(b.Failing, a.Failing))
 	})
 	slices.SortStableFunc(r.Links, func(a, b linkRate) int { return compareRates(b.Forwarded, a.Forwarded) })
 	slices.SortStableFunc(r.Endpoints, func(a, b endpointRate) int {
@@ -124,9 +124,9 @@ func (r *topRates) sort() {
 // recentSeconds is the mean time that api.TopicTraffic.Recent covers.
 const recentSeconds = 3
 
-// load returns the rate that ranks a topic. If that is unknown, it estimates it from the recent events.
+// load returns the rate that ranks a topic. If that is unknown, it estimates it from any recent events.
 func (t topicRate) load() perSecond {
-	if all := t.Published.plus(t.Arrived).plus(t.Offered); all != unknown {
+	if all := t.Published.plus(t.Arrived).plus(t.Offered); all != unknown || t.recent == 0 {
 		return all
 	}
 	return perSecond(t.recent) / recentSeconds
