@@ -78,7 +78,7 @@ func TestResponsesCarryTheWarningsOfTheCommands(t *testing.T) {
 func TestChangeThatABrowserSendsAgainActsOnce(t *testing.T) {
 	w := newFixture(t)
 	create := func(name, id string) string {
-		return apitest.Kind(w.Send(t, "POST", "/v1/topics", api.NewTopic{Name: name}, "Floe-Request-Id", id).Body.String())
+		return string(apitest.Kind(w.Send(t, "POST", "/v1/topics", api.NewTopic{Name: name}, "Floe-Request-Id", id).Body.String()))
 	}
 	for _, step := range []struct{ name, id, want string }{
 		{"one", "1", ""}, {"two", "2", ""}, {"again", "1", "unknown_outcome"}, {"three", "", ""}, {"four", "", ""},
