@@ -2,6 +2,7 @@ package doctest_test
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -359,6 +360,9 @@ func (r *pageShell) settled(n *backgroundCommand) error {
 	}
 	command := "floe status --addr " + m[1] + " " + strings.Join(tlsFlags.FindAllString(n.line, -1), " ")
 	out, err := r.bash(command).Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && strings.Contains(string(exit.Stderr), "provide a token") {
+		return r.bash(strings.Replace(command, "status", "ready", 1)).Run() // a token from its directory has taken effect
+	}
 	votes := isMember.Match(out) && !isJoining.Match(out) && (!hasNoVote.Match(out) || strings.Contains(n.line, "--non-voter"))
 	if err != nil || !votes && !isIdle.Match(out) {
 		return fmt.Errorf("%s: %v\n%s\n%s", command, err, out, read(r.t, n.outputPath))
