@@ -59,7 +59,9 @@ func TestLinkToAClusterReplacesOnlyTheLinkThatLeadsThere(t *testing.T) {
 		"converted, no replace":      {old: toCluster("IceStorm", east.ID), request: add, refusal: "link_exists", links: converted},
 		"converted, script":          {old: toCluster("IceStorm", east.ID), request: apply, links: converted},
 		"converted, unlink":          {old: toCluster("IceStorm", east.ID), request: unlink},
-		"converted to another":       {old: toCluster("east", "other"), request: replace, refusal: "leads to another cluster", links: kept},
+		"converted, other topic": {old: &topics.Remote{Identity: icelink.Identity("IceStorm", "Y"), Cluster: east.ID, Topic: 8},
+			request: replace, links: []string{"old 5 to east", "new 0 to east"}},
+		"converted to another": {old: toCluster("east", "other"), request: replace, refusal: "leads to another cluster", links: kept},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.ProbeIceLink = probeByAdapter })
