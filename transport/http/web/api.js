@@ -53,12 +53,12 @@ const patience = 8000; // milliseconds
 
 // call makes a call. The query's values may be lists; a body that is no text
 // is sent as JSON. It returns the answer, JSON or text, and its headers.
-export async function call(method, path, query = {}, body) {
+export async function call(method, path, query = {}, body, moreHeaders = {}) {
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(query)) {
     for (const v of [value ?? []].flat()) search.append(name, v);
   }
-  const headers = { 'Floe-Timeout': String(patience), ...authorization() };
+  const headers = { 'Floe-Timeout': String(patience), ...authorization(), ...moreHeaders };
   let answer, text;
   try {
     answer = await fetch(relative(path) + (search.size ? '?' + search : ''), {

@@ -11,12 +11,12 @@ import { otherPages, showNodes } from './nodes.js';
 import { revertForm } from './revert.js';
 import { Rates } from './rates.js';
 import { Routes } from './routes.js';
-import { ignoreSecondClick } from './send.js';
+import { ignoreHeldEnter, ignoreSecondClick } from './send.js';
 import { askForToken, tokenDialog } from './token.js';
 import { Topics } from './topics.js';
 import { withCommands } from './commands.js';
 import { FailedCounts, topicLink, topicProblems, topicsLine } from './troubles.js';
-import { patch } from './view.js';
+import { patch, sleep } from './view.js';
 
 const every = 2000; // milliseconds between two questions
 const many = 1000; // of what is asked for each time; more are only every so many times:
@@ -53,8 +53,8 @@ const page = {
   // refused notes that a call was not allowed.
   refused(e) { if (e.status === 401) askForToken(); },
 
-  // now looks again at once.
-  now: () => again(true),
+  // now looks again at once. polled settles when the latest such poll has ended.
+  now: () => page.polled = again(true),
 };
 
 // again asks once more, after what is under way. If the user waits for the answer, nothing is put off.
@@ -137,7 +137,9 @@ async function inSight(awaited) {
     case 'routes': return page.routes.refresh(awaited);
     case 'apps': return apps(page);
     case 'access': return showAccess(page.status.warnings ?? []);
-    case 'history': return historyReading.repeat(page.status.applied_index, false, () => history(page));
+    case 'history':
+      page.checkRevert(page.status.applied_index); // not awaited, because it needs a leader
+      return historyReading.repeat(page.status.applied_index, false, () => history(page));
   }
 }
 
@@ -244,6 +246,7 @@ function tools() {
     page.now();
   });
   addEventListener('click', ignoreSecondClick, { capture: true });
+  addEventListener('keydown', ignoreHeldEnter, { capture: true });
   const theme = byID('theme');
   theme.value = localStorage.getItem('floe-theme') ?? '';
   const paint = () => { document.documentElement.dataset.theme = theme.value; };
@@ -253,7 +256,7 @@ function tools() {
 
 async function forever() {
   for (let wait = every / 2; ; wait = every) { // the first rates need a second answer
-    await new Promise((done) => setTimeout(done, wait));
+    await sleep(wait);
     if (!document.hidden) await again();
   }
 }
@@ -265,7 +268,7 @@ tools();
 tabs();
 createForm(page);
 loadForm(page);
-revertForm(page);
+page.checkRevert = revertForm(page);
 historySearch(page);
 addEventListener('hashchange', goTo);
 goTo();

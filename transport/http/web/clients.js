@@ -4,7 +4,7 @@
 import { look, Refused } from './api.js';
 import { bytes, called, el, lasting, plain, plural, rate, short, table, whole, write } from './dom.js';
 import { confirmRemoval } from './plan.js';
-import { send } from './send.js';
+import { sendRemoval } from './send.js';
 import { element, patch } from './view.js';
 
 /**
@@ -159,7 +159,7 @@ export class Clients {
     }[c.kind] ?? {
       path: '/v1/clients', query: { id: c.id }, confirm: () => confirm(`${question} Its backlog is discarded.`),
     };
-    return send(this.#page, this.#said, { method: 'DELETE', ...request, done: () => `${past} ${who}.` });
+    return sendRemoval(this.#page, this.#said, { method: 'DELETE', ...request, done: () => `${past} ${who}.` });
   }
 }
 

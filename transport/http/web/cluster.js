@@ -3,6 +3,7 @@
 import { look } from './api.js';
 import { offer } from './revert.js';
 import { byID, called, dateAndTime, el, fill, lasting, plain, table, whole, write } from './dom.js';
+import { fold } from './view.js';
 
 // apps shows the programs that asked for a route table.
 export async function apps(page) {
@@ -64,6 +65,11 @@ export async function history(page) {
     return { refusal: e.words };
   });
   if (query !== wanted) return 0;
+  const meant = query.topic && !changes.length && likelyName(query.topic, page.topics.model.names);
+  if (meant && meant !== query.topic) {
+    wanted = { topic: meant };
+    return history(page);
+  }
 
   const button = (key, label, onclick) => el('button', { type: 'button', class: 'small', 'data-key': key, onclick }, label);
   const turn = (label, before) => button(label, label, () => { wanted = { ...query, before }; page.now(); });
@@ -76,6 +82,13 @@ export async function history(page) {
     el('p', { class: 'actions' }, query.before ? turn('Newest') : null, older ? turn('Older', changes[0].index) : null),
     rows.length ? table('Changes', ['Index', 'Time', 'Author', 'Change'], rows) : el('p', {}, none));
   return changes.reduce((n, c) => n + 1 + c.topics.length + c.graph.length + c.removed.length + c.added.length, 0);
+}
+
+// likelyName returns the topic that a search means, apart from case, accents and outer spaces.
+function likelyName(search, names) {
+  if (names.has(search)) return search;
+  const trimmed = search.trim(), folded = fold(trimmed);
+  return names.has(trimmed) ? trimmed : [...names].find((name) => fold(name) === folded) ?? trimmed;
 }
 
 function what(c) {

@@ -18,6 +18,8 @@ const shownEvents = 100, shownBytes = 3000;
 // Watching stops at either limit. A browser that cannot keep up with a topic would build a backlog on the node.
 const maxEvents = 10000, maxTransfer = 64 << 20;
 const paintMillis = 250;
+// The node reports this as a gap, and keeps the stream open. A later topic of the same name does not feed it.
+const destroyedNotice = /topic ".*" was destroyed/;
 
 export class Events {
   /** @type {string | undefined} */
@@ -88,7 +90,8 @@ export class Events {
     try {
       await readLines('/v1/events', { topic, values: 'true' }, watching.signal, (/** @type {Line} */ line, length) => {
         if (line.subscribed) state = 'Watching:';
-        if (line.gap) gap = ` Events may be missing: ${plain(line.gap)}`;
+        if (line.gap && destroyedNotice.test(line.gap)) this.stop('Stopped, because the topic was destroyed:');
+        else if (line.gap) gap = ` Events may be missing: ${plain(line.gap)}`;
         missed += line.missed ?? 0;
         transfer += length;
         if (!line.event) return;

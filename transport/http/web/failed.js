@@ -4,7 +4,7 @@
 import { isDenial, look } from './api.js';
 import { called, el, plain, plural, whole } from './dom.js';
 import { eventRow } from './events.js';
-import { says, send } from './send.js';
+import { says, sendRemoval } from './send.js';
 import { element, errorText, parseCost, patch } from './view.js';
 
 /**
@@ -80,7 +80,7 @@ export class Failed {
       type: 'button', class: 'small', onclick, 'data-key': [label, file.node, file.id, file.from, file.to].join(' '),
     }, label);
     const change = (/** @type {string} */ label, /** @type {import('./send.js').Change} */ what) =>
-      this.#page.editing ? button(label, () => send(this.#page, this.#said, what)) : null;
+      this.#page.editing ? button(label, () => sendRemoval(this.#page, this.#said, what)) : null;
     const removed = file.cause === 'removed';
     const cause = removed ? 'the backlog was set aside when its receiver was removed' : file.cause.replaceAll('_', ' ');
     return el('div', { class: 'item' },

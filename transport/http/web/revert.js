@@ -7,11 +7,17 @@ import { changes } from './load.js';
 import { consequences, groupLine } from './plan.js';
 import { says, send } from './send.js';
 
+const outdated = 'The state changed after the preview, so nothing was reverted. Preview again.';
+
+const preview = async (to) => (await call('POST', '/v1/revert', {}, { to, check: true })).data;
+
+// revertForm has the form work. It returns a function that, given the node's index, withdraws an outdated preview.
 export function revertForm(page) {
   const form = byID('revert'), { to, compare, revert } = form.elements, said = form.querySelector('.said');
-  let compared; // what was asked for, and what the answer was worked out from
+  let compared; // the node's answer that is shown
+  let checkedAt; // the latest index at which that answer was requested
   const forget = () => { compared = undefined; revert.disabled = true; };
-  to.addEventListener('input', forget);
+  to.addEventListener('input', () => { forget(); fill(said); });
 
   form.addEventListener('submit', async (e) => {
     e.preventDefault();
@@ -20,12 +26,13 @@ export function revertForm(page) {
     if (!/^\d+$/.test(to.value.trim()) || !Number.isSafeInteger(index)) return says(said, 'The index must be a number from the list below.', true);
     compare.disabled = true;
     try {
-      const would = (await call('POST', '/v1/revert', {}, { to: index, check: true })).data;
+      const would = await preview(index);
       const lines = [...consequences(would).map((line) => ['del', line]), ...graph(would.graph)];
       const n = would.graph.length + would.removed.length + would.added.length;
       fill(said, el('p', {}, n ? `Reverting to index ${index}: ${summary(would)}.` : 'Nothing would change.'),
         n || lines.length ? changes(would, lines) : null);
-      compared = { to: index, seen: would.seen };
+      compared = would;
+      checkedAt = would.index;
       revert.disabled = n === 0;
     } catch (e) {
       says(said, e.words, true);
@@ -38,11 +45,24 @@ export function revertForm(page) {
   revert.addEventListener('click', () => {
     if (!compared) return;
     send(page, said, {
-      method: 'POST', path: '/v1/revert', body: compared, done: (now) => `Reverted to index ${now.to}.`,
-      outdated: 'The state changed after the preview, so nothing was reverted. Preview again.',
+      method: 'POST', path: '/v1/revert', body: { to: compared.to, seen: compared.seen },
+      done: (now) => `Reverted to index ${now.to}.`,
+      outdated,
     });
     forget();
   });
+
+  // Many changes leave a revert as it is, so the preview is withdrawn only if its steps differ, or it cannot be applied.
+  return async (index) => {
+    const shown = compared;
+    if (!shown || index <= checkedAt) return;
+    checkedAt = index;
+    const text = (would) => JSON.stringify([would.seen, would.graph, would.removed, would.added]);
+    const why = await preview(shown.to).then((would) => text(would) !== text(shown) && outdated, (e) => e.words);
+    if (!why || shown !== compared) return;
+    forget();
+    says(said, why, true);
+  };
 }
 
 // summary counts the changes of a revert by their kind. The node lists those of Slice definitions among the records.

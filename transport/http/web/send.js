@@ -4,7 +4,7 @@
 import { call, Refused } from './api.js';
 import { el, fill, plain } from './dom.js';
 import { outcome } from './plan.js';
-import { errorText } from './view.js';
+import { errorText, sleep } from './view.js';
 
 /**
  * @typedef {object} Change
@@ -21,6 +21,14 @@ import { errorText } from './view.js';
 
 // The second click of a double click comes within this time.
 const doubleClickMillis = 500;
+// Buttons wait at most this long for the poll that follows a row's change.
+const pollMillis = 1500;
+
+/** Settles when all changes so far have ended. */
+let queue = Promise.resolve(false);
+/** @type {{request: string} | undefined} The latest change, until a double click's time after its end. */
+let latest;
+let movingRows = 0;
 
 /**
  * Shows a message in a box.
@@ -32,33 +40,67 @@ export function says(box, text, bad = false) {
 }
 
 /**
- * Sends a change, shows its outcome in box, and reports whether it succeeded. Buttons do nothing until the page has
- * shown the new state for the time of a double click, because another row may now be under the pointer.
+ * Sends a change after the earlier ones, shows its outcome in box, and reports whether it succeeded. It ignores an
+ * immediate repetition of the latest change.
  * @param {import('./view.js').Page} page
  * @param {Element} box
  * @param {Change} change
  */
 export async function send(page, box, change) {
-  const { classList } = document.body;
-  if (classList.contains('sending')) return false;
-  classList.add('sending');
+  const mine = { request: JSON.stringify([change.method, change.path, change.query, change.body]) };
+  if (mine.request === latest?.request) return false;
+  const unread = latest ? box.querySelectorAll('.outcome:has(.dim, .warn, .bad)') : [];
+  const report = el('div', { class: 'outcome' }, el('p', { class: 'dim' }, '…'));
+  fill(box, ...unread, report);
+  latest = mine;
+  document.body.classList.add('sending');
 
+  queue = queue.then(() => perform(page, report, change));
+  const succeeded = await queue;
+  if (!box.contains(report)) box.append(report); // the box was cleared meanwhile
+  setTimeout(() => {
+    if (latest !== mine) return;
+    latest = undefined;
+    document.body.classList.remove('sending');
+  }, doubleClickMillis);
+  return succeeded;
+}
+
+/**
+ * Sends a change that removes its own button, so that another may move under the pointer. Buttons are dimmed and ignore
+ * the pointer until the page has shown the new state for the time of a double click.
+ * @type {typeof send}
+ */
+export async function sendRemoval(page, box, change) {
+  const count = (/** @type {number} */ step) => document.body.classList.toggle('moving', (movingRows += step) > 0);
+  count(1);
+  const succeeded = await send(page, box, change);
+  const shown = succeeded ? Promise.race([page.polled, sleep(pollMillis)]) : Promise.resolve();
+  shown.then(() => sleep(doubleClickMillis)).then(() => count(-1));
+  return succeeded;
+}
+
+/**
+ * Makes a change, describes its outcome in report, and starts a poll.
+ * @type {typeof send}
+ */
+async function perform(page, report, change) {
   try {
-    if (change.confirm && !await change.confirm()) return false;
-    says(box, '…');
+    if (change.confirm && !await change.confirm()) {
+      fill(report);
+      return false;
+    }
     const result = await request(change);
     const lines = outcome(result).map((text) => el('p', { class: 'warn' }, text));
-    fill(box, el('p', { class: 'good' }, change.done(result)), ...lines);
-    await page.now();
+    fill(report, el('p', { class: 'good' }, change.done(result)), ...lines);
     return true;
   } catch (error) {
     const outdated = error instanceof Refused && error.kind === 'changed_meanwhile' && change.outdated;
-    says(box, outdated || plain(errorText(error)), true);
+    says(report, outdated || plain(errorText(error)), true);
     page.refused(error);
-    page.now();
     return false;
   } finally {
-    setTimeout(() => classList.remove('sending'), doubleClickMillis);
+    page.now();
   }
 }
 
@@ -71,13 +113,21 @@ async function request({ method, path, query, body }) {
   let events = 0;
   try {
     for (;;) {
-      const { data } = await call(method, path, query, body);
+      const { data } = await call(method, path, query, body, { 'Floe-Request-Id': requestID() });
       events += data.events ?? 0;
       if (!data.more) return { ...data, events };
     }
   } catch (error) {
     throw error instanceof Refused ? explain(error, events) : error;
   }
+}
+
+/**
+ * Returns a random id, by which the node recognizes a request that the browser repeats after losing its connection.
+ * crypto.randomUUID is missing over plain HTTP.
+ */
+function requestID() {
+  return Array.from(crypto.getRandomValues(new Uint8Array(16)), (b) => b.toString(16).padStart(2, '0')).join('');
 }
 
 /**
@@ -105,4 +155,12 @@ export function ignoreSecondClick(click) {
   if (!button || click.detail < 2) return;
   click.preventDefault();
   click.stopPropagation();
+}
+
+/**
+ * Discards the repetitions of an Enter key that is held down, except where it breaks lines.
+ * @param {KeyboardEvent} press
+ */
+export function ignoreHeldEnter(press) {
+  if (press.repeat && press.key === 'Enter' && !(press.target instanceof HTMLTextAreaElement)) press.preventDefault();
 }

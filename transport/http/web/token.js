@@ -3,7 +3,9 @@
 
 import { token, useToken } from './api.js';
 import { write } from './dom.js';
-import { element } from './view.js';
+import { element, sleep } from './view.js';
+
+const probeMillis = 10000, retryMillis = 1000;
 
 const dialog = element('token-dialog', HTMLDialogElement);
 const input = element('token-text', HTMLInputElement);
@@ -19,6 +21,14 @@ export function askForToken() {
   dialog.showModal();
 }
 
+/** Reloads once the node serves the page. Before that, the browser would replace the page with an error. */
+async function reloadWhenServed() {
+  const served = () => fetch(location.href, { cache: 'no-store', signal: AbortSignal.timeout(probeMillis) })
+    .then((response) => response.ok, () => false);
+  while (!await served()) await sleep(retryMillis);
+  location.reload();
+}
+
 /** Makes the dialog work, and reports whether it has caused this load of the page. */
 export function tokenDialog() {
   const button = element('token', HTMLButtonElement);
@@ -28,9 +38,10 @@ export function tokenDialog() {
     const text = input.value.trim();
     if (dialog.returnValue !== 'use' || text === token()) return;
     useToken(text);
-    document.body.hidden = true; // the old page stays in sight while the node is slow to respond
+    document.body.classList.add('reloading');
+    window.stop(); // ends the streams of the old token
     history.replaceState({ editing: editing.checked, drafts: drafts.map((field) => field.value) }, '');
-    location.reload();
+    reloadWhenServed();
   });
 
   const kept = history.state;

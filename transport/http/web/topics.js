@@ -57,19 +57,16 @@ export class Topics {
     this.redraw();
   }
 
-  // basis returns the state on which the selected topic's streams and traces rest.
+  // basis returns the state on which the selected topic's traces rest.
   basis() {
     const name = this.selected;
     const links = (this.own?.links ?? []).filter((l) => l.from === name || l.to === name);
     return { id: this.own?.topics.find((t) => t.name === name)?.id, links: JSON.stringify(links.map((l) => [l.from, l.to, l.cost])) };
   }
 
-  // outdate ends what was derived from an earlier basis. A stream stays with its topic, and not with the name.
+  // outdate ends what was derived from an earlier basis. Streams end by themselves when their topic is destroyed.
   outdate(before, now) {
-    if (before.links !== now.links) this.trace.linksChanged();
-    if (before.id === undefined || before.id === now.id) return;
-    this.events.stop('Stopped, because the topic was destroyed:');
-    this.trace.select(this.selected);
+    if (before.links !== now.links || before.id !== now.id) this.trace.linksChanged();
   }
 
   refill() {

@@ -10,6 +10,7 @@ import { Refused } from './api.js';
  * @property {(view: string, name?: string, replace?: boolean) => void} remember Stores the view in the URL.
  * @property {(error: unknown) => void} refused Opens the token dialog if the error calls for a token.
  * @property {() => Promise<void>} now Polls the node at once.
+ * @property {Promise<void>} polled Settles when the latest poll of now has ended.
  * @property {{model: {names: Set<string>}}} topics
  */
 
@@ -51,13 +52,21 @@ export function patch(parent, ...children) {
  */
 export const errorText = (error) => error instanceof Refused ? error.words : String(error);
 
+/** @param {number} millis */
+export const sleep = (millis) => new Promise((done) => setTimeout(done, millis));
+
+/**
+ * Returns a text in lower case and without accents.
+ * @param {string} text
+ */
+export const fold = (text) => text.normalize('NFD').replace(/[\u0300-\u036f]/g, '').toLowerCase();
+
 /**
  * Returns a function that reports whether a text has each word of a search, whatever their case and accents.
  * @param {string} search
  * @returns {(text: string) => boolean}
  */
 export function matcher(search) {
-  const fold = (/** @type {string} */ text) => text.normalize('NFD').replace(/[\u0300-\u036f]/g, '').toLowerCase();
   const words = fold(search).split(/\s+/).filter(Boolean);
   return (text) => {
     const folded = fold(text);

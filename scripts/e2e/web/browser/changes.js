@@ -25,7 +25,8 @@ async function elsewhere(visit, request, body) {
 exports.elsewhere = elsewhere;
 
 /** @param {Page} page */
-const settled = (page) => page.locator('body:not(.sending)').waitFor();
+const settled = (page) => page.locator('body:not(.sending, .moving)').waitFor();
+exports.settled = settled;
 
 /**
  * Clicks a button, and clicks the same place again as soon as an element has some text. The page's timers stand still
@@ -83,7 +84,7 @@ exports.doubleClicks = async (visit) => {
 exports.outcomes = async (visit) => {
   const page = await visit.open({ hash: '#topics/orders', expected: ['404', '409', '502', 'ERR_FAILED'] });
   await page.getByLabel('Make changes').check();
-  await page.route('**/v1/topics?*', async (route) => { // after the question
+  await page.route('**/v1/topics?*force=1', async (route) => { // after the question
     for (let i = 0; i < 2; i++) await elsewhere(visit, 'POST v1/events', { topic: 'orders', text: 'late' });
     await route.continue();
   }, { times: 1 });
@@ -99,6 +100,7 @@ exports.outcomes = async (visit) => {
     await holds(page, '#topic-list', name);
     await holds(page, '#create', 'The outcome is unknown');
   }
+  await settled(page);
   await button(page, 'Create').click();
   await holds(page, '#create', 'exists');
   assert.doesNotMatch(await page.locator('#create').innerText(), /unknown/);

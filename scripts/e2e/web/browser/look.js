@@ -4,7 +4,7 @@
 
 const path = require('node:path');
 const { chromium } = require('playwright-core');
-const stories = { ...require('./stories'), ...require('./traffic'), ...require('./manage'), ...require('./changes'), ...require('./present') };
+const stories = { ...require('./stories'), ...require('./traffic'), ...require('./manage'), ...require('./changes'), ...require('./present'), ...require('./haste') };
 
 const [story, url, shots, facts] = process.argv.slice(2);
 
@@ -54,8 +54,8 @@ class Visit {
       if (page.agree === undefined) page.wrong.push('a dialog: ' + d.message());
       page.agree ? d.accept() : d.dismiss();
     });
-    page.on('request', (r) => { if (!r.url().startsWith(url)) page.wrong.push('asks elsewhere: ' + r.url()); });
-    await page.goto(url + hash);
+    page.on('request', (r) => { if (!r.url().startsWith(this.url)) page.wrong.push('asks elsewhere: ' + r.url()); });
+    await page.goto(this.url + hash);
     return page;
   }
 

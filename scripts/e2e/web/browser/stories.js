@@ -317,9 +317,13 @@ async function back(visit, page) {
   await holds(page, said, `Reverting to index ${index}`, '− topic “a mistake”', '− mme_ar|10.0.2.1:38000|', 'mistaken');
   await visit.shot(page, 'revert');
   await good(page, 'what would come back');
-  await change('POST', '/v1/topics', '{"name":"meanwhile"}');
+  await page.route('**/v1/revert', async (route) => { // after the click, so that no poll withdraws the preview first
+    if (route.request().postDataJSON().seen) await change('POST', '/v1/topics', '{"name":"meanwhile"}');
+    await route.continue();
+  });
   await page.getByRole('button', { name: 'Revert', exact: true }).click();
   await holds(page, said, 'nothing was reverted');
+  await page.unroute('**/v1/revert');
   await page.locator('#revert [name=to]').fill('x');
   await page.locator('#revert [name=compare]').click();
   await holds(page, said, 'The index must be a number');
