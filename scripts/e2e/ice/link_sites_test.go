@@ -70,7 +70,7 @@ func (s *floeSite) stopAndRestore() {
 	file := s.backUp()
 	s.stop()
 	s.node.Dir = s.t.TempDir()
-	out := floetest.Floe(s.t, "restore", file, "--yes", "--data", s.node.Dir)
+	out := floetest.Floe(s.t, "restore", file, "--take-over", "--yes", "--data", s.node.Dir)
 	if out.Exit != 0 {
 		s.t.Fatal(out)
 	}
