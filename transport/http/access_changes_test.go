@@ -83,7 +83,7 @@ func TestRenewalKeepsTheLifetimeAndRetirementLeavesAValidSecret(t *testing.T) {
 		if (token.Ends == nil) != (lifetime == 0) || token.Ends != nil && (token.Ends.Sub(token.Made) != lifetime || token.Ends.UnixNano() != stored.Ends) {
 			t.Errorf("%s: got %s, want a lifetime of %v", body, response, lifetime)
 		}
-		if token.Name != stored.Name || token.Role != string(stored.Role) || len(token.Former) != formers {
+		if token.Name != stored.Name || token.Role != string(stored.Role) || token.Former != formers {
 			t.Errorf("%s: got %s, want %d former secrets", body, response, formers)
 		}
 		return token
@@ -92,7 +92,7 @@ func TestRenewalKeepsTheLifetimeAndRetirementLeavesAValidSecret(t *testing.T) {
 	expect("root", `POST /v1/tokens {"name":"job","role":"read","ttl_seconds":7200}`, "200 []")
 	first := renew(`{"name":"job"}`, 2*time.Hour, 1)
 	renew(`{"name":"job","ttl_seconds":1e-9}`, time.Nanosecond, 2)
-	expect("root", "GET /v1/tokens", `"ended":true,"former":[{"made":"20`)
+	expect("root", "GET /v1/tokens", `"ended":true,"former":2`)
 	expect("root", "DELETE /v1/tokens/secrets?name=job", "the newest secret of job has expired")
 	last := renew(`{"name":"job","ttl_seconds":3600}`, time.Hour, 2)
 	expect(first.Secret, "GET /v1/topics", "200 []")

@@ -79,14 +79,13 @@ func (s *linkService) linkHandler() handler {
 	return h
 }
 
-func (s *linkService) link(ctx context.Context, r *http.Request, body linkBody) (api.Link, error) {
+func (s *linkService) link(ctx context.Context, r *http.Request, body linkBody) (api.NewLinkResult, error) {
 	req := body.NewLink
 	if body.Cost != nil {
 		req.Cost = *body.Cost
 	}
 	link, err := s.setLink(ctx, r, req, body.Cost != nil)
-	link.Warnings = link.WarningsFor(req)
-	return link, err
+	return api.NewLinkResult{Link: link, Warnings: link.WarningsFor(req)}, err
 }
 
 func (s *linkService) setLink(ctx context.Context, r *http.Request, req api.NewLink, hasCost bool) (api.Link, error) {

@@ -332,20 +332,14 @@ func newSecret(join bool) string {
 
 func tokenValue(t fsm.Token) api.Token {
 	now := time.Now()
-	out := api.Token{Name: t.Name, Role: string(t.Role), Join: t.Joins(), Ended: t.Newest().Ended(now)}
-	out.Made, out.Ends = timesOf(t.Newest())
+	out := api.Token{Name: t.Name, Role: string(t.Role), Join: t.Joins(), Made: time.Unix(0, t.Made).UTC(), Ended: t.Newest().Ended(now)}
+	if t.Ends != 0 {
+		out.Ends = new(time.Unix(0, t.Ends).UTC())
+	}
 	for _, s := range t.Former {
 		if !s.Ended(now) {
-			made, ends := timesOf(s)
-			out.Former = append(out.Former, api.FormerSecret{Made: made, Ends: ends})
+			out.Former++
 		}
 	}
 	return out
-}
-
-func timesOf(s fsm.Secret) (made time.Time, ends *time.Time) {
-	if s.Ends != 0 {
-		ends = new(time.Unix(0, s.Ends).UTC())
-	}
-	return time.Unix(0, s.Made).UTC(), ends
 }

@@ -5,6 +5,13 @@ import "fmt"
 // EncryptLinksHint says how to encrypt the links to another cluster.
 const EncryptLinksHint = "encryption needs TLS and --clusters-ca on all nodes of both clusters"
 
+// NewLinkResult is the response to [NewLink]. Link itself stays comparable.
+type NewLinkResult struct {
+	Link
+	// Warnings is the result of [Link.WarningsFor].
+	Warnings []string `json:"warnings,omitempty"`
+}
+
 // DurabilityWarning returns the warning for a link from a durable topic to an ordinary one.
 func (l Link) DurabilityWarning() string {
 	return fmt.Sprintf("the link from the durable topic %q leads to %q, which is not durable, so its subscribers can lose "+
@@ -19,7 +26,7 @@ func (l Link) EncryptionWarning() string {
 	return fmt.Sprintf("the link from %q to %q is unencrypted; %s", l.From, l.To, EncryptLinksHint)
 }
 
-// WarningsFor derives Warnings from the other fields of the response to req.
+// WarningsFor returns all that floe link warns of, given that l is the response to req.
 func (l Link) WarningsFor(req NewLink) (all []string) {
 	if warning := l.EncryptionWarning(); warning != "" {
 		all = append(all, warning)

@@ -25,12 +25,6 @@ type Renewal struct {
 	TTLSeconds float64 `json:"ttl_seconds,omitempty"`
 }
 
-// FormerSecret describes a secret that a renewal has left valid. Ends is omitted if it never expires.
-type FormerSecret struct {
-	Made time.Time  `json:"made"`
-	Ends *time.Time `json:"ends,omitempty"`
-}
-
 // Token describes an access token or a join token. Secret is set only in the response to [NewToken] or [Renewal].
 type Token struct {
 	Name string `json:"name"`
@@ -41,8 +35,8 @@ type Token struct {
 	Ends   *time.Time `json:"ends,omitempty"`
 	Ended  bool       `json:"ended,omitempty"`
 	Secret string     `json:"secret,omitempty"`
-	// Former lists the earlier secrets that are still valid, oldest first.
-	Former []FormerSecret `json:"former,omitempty"`
+	// Former counts the earlier secrets that are still valid.
+	Former int `json:"former,omitempty"`
 	// Widens describes the access of a token that has just been added.
 	Widens string `json:"widens,omitempty"`
 }

@@ -56,8 +56,6 @@ type Link struct {
 	// Warning is set in the response to a link with an address if the endpoints that its target publishes for events are
 	// unusable, or carry plaintext.
 	Warning string `json:"warning,omitempty"`
-	// Warnings is set in the response to a new link. It has all that floe link warns of, including Warning.
-	Warnings []string `json:"warnings,omitempty"`
 	// Figures holds the responding node's stats for a link that leaves the cluster or leads to RMR messages. Its state
 	// shows whether the target is reachable. It is set only when links are listed.
 	*Figures

@@ -86,10 +86,9 @@ func runLink(ctx context.Context, s *command.Session, c *command.Call) error {
 		}
 	}
 	link, err := send(ctx, req)
-	if err == nil && link.Warnings == nil { // a node of v0.14.0 sends none
-		link.Warnings = link.WarningsFor(req)
+	if err == nil {
+		s.PrintWarnings(link.WarningsFor(req))
 	}
-	s.PrintWarnings(link.Warnings)
 	if req.At != "" {
 		return withAddressHint(err)
 	}

@@ -174,7 +174,7 @@ func runTokenRenew(ctx context.Context, s *command.Session, c *command.Call) err
 		t, err = s.Client.RenewToken(ctx, req)
 		return t, err
 	})
-	if err == nil && len(t.Former) > 0 && !s.JSON {
+	if err == nil && t.Former > 0 && !s.JSON {
 		console.Fprintf(s.Err, "note: once all clients have the new secret, end the former one with floe token retire %s\n", t.Name)
 	}
 	return err
@@ -247,11 +247,11 @@ func runTokenList(ctx context.Context, s *command.Session, _ *command.Call) erro
 		}
 		w := s.Columns("NAME\tROLE\tMADE\tENDS")
 		for _, t := range all {
-			console.Fprintf(w, "%s\t%s\t%s\t%s\n", t.Name, tokenRole(t), t.Made.Format(time.RFC3339), tokenEnd(t))
-			for _, former := range t.Former {
-				end := tokenEnd(api.Token{Ends: former.Ends})
-				console.Fprintf(w, "%s\t(former)\t%s\t%s\n", t.Name, former.Made.Format(time.RFC3339), end)
+			end := tokenEnd(t)
+			if t.Former > 0 {
+				end += "; " + api.Plural(t.Former, "former secret")
 			}
+			console.Fprintf(w, "%s\t%s\t%s\t%s\n", t.Name, tokenRole(t), t.Made.Format(time.RFC3339), end)
 		}
 		_ = w.Flush()
 	})
