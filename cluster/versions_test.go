@@ -132,7 +132,8 @@ func TestOldStateIsNotServedUntilALeaderHasRaisedIt(t *testing.T) {
 			}
 		}
 
-		leader.Stop() // the next leader raises the version, although a voter is down
+		// The next leader raises the version, although a voter is down. After a graceful stop, it could still reach that one.
+		leader.Kill()
 		time.Sleep(5 * time.Second)
 		if view, err := follower.Read(t.Context()); err != nil || view.Version != fsm.OldestPeer {
 			t.Fatalf("after an election: %+v, %v", view, err)
