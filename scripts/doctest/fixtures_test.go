@@ -153,7 +153,7 @@ floe start --id east --bind 10.1.0.1 --data east
 			"floe token add root":                                        "stop floe sub", // the subscriber has no token
 			"floe token join --ttl 10m":                                  "export FLOE_TOKEN_FILE=root.token",
 		},
-		replace: []string{"--listen :4560", "--listen 10.0.1.1:4560", "--to 1200", `--to $(floe history --limit 2 | sed -n 1p | cut -d' ' -f1)`, "--from 1200", "--from 1", "10.1.0.1:7400,10.1.0.2:7400", "10.1.0.1:7400",
+		replace: []string{"--listen :4560", "--listen 10.0.1.1:4560", "--to 1200", `--to $(floe history --limit 2 | sed -n 1p | cut -d' ' -f1)`, "--before 1201", `--before $(floe history --limit 1 | cut -d' ' -f1)`, "--from 1200", "--from 1", "10.1.0.1:7400,10.1.0.2:7400", "10.1.0.1:7400",
 			"--if-version 17", ifCurrentVersion, "keys use 5a0c19e4", "keys use " + unusedKey, "keys remove 81f3b6aa", "keys remove " + unusedKey, "--interval 10s", "--interval 1s", "http://rtmgr:3800", "http://10.0.0.7:3800"},
 	},
 	"docs/use/routing.md": {

@@ -110,7 +110,7 @@ func (s *schemas) comment(t reflect.Type, field string) string {
 // inEmbeddedPointer reports whether a field is omitted when an embedded pointer is nil.
 func inEmbeddedPointer(t reflect.Type, name string) bool {
 	return slices.ContainsFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool {
-		return jsonName(f) == name && len(f.Index) > 1 && t.Field(f.Index[0]).Type.Kind() == reflect.Pointer
+		return jsonName(f) == name && len(f.Index) > 1 && t.FieldByIndex(f.Index[:len(f.Index)-1]).Type.Kind() == reflect.Pointer
 	})
 }
 

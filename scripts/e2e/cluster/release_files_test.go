@@ -59,6 +59,9 @@ func TestReleaseExportApplies(t *testing.T) {
 		if _, ok := want["slice.txt"]; !ok {
 			want["slice.txt"] = "slice none\n"
 		}
+		if !strings.Contains(want["access.txt"], "keep tokens") { // nor this line
+			want["access.txt"] += "keep tokens --except sensors\n"
+		}
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("exported\n%s\nwant\n%s", got, want)
 		}
