@@ -55,6 +55,11 @@ func (n *groupNode) allSenders() (all []*groupSender) {
 func TestNewWorkerEndsAThrottleAtOnce(t *testing.T) {
 	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
 		c.work(at, "orders", frozen).client.EndAnswers() // it stays a member, and takes nothing
+
+		// The first event would open the stream for the answers, and that ends a throttle too.
+		connect(t, c.nodes[0].Native, "plain")
+		virtual.Wait()
+
 		total := 100
 		c.publish(0, "e", total)
 		time.Sleep(time.Minute)
