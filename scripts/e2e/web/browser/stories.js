@@ -248,6 +248,7 @@ async function changes(visit) {
   await page.getByRole('button', { name: 'Create' }).click();
   await holds(page, '#create', 'Topic “fresh” created.');
   await holds(page, '#detail h2', 'fresh');
+  await page.locator('body:not(.sending)').waitFor(); // until then, the same change counts as a double click
   await page.locator('#create [name=name]').fill('fresh');
   await page.getByRole('button', { name: 'Create' }).click();
   await holds(page, '#create', 'topic exists');
