@@ -37,11 +37,16 @@ func MinVersion(op Op) uint32 {
 
 // Supports returns a *[Refusal] if op needs a higher cluster version.
 func (v *View) Supports(op Op) error {
-	if need := MinVersion(op); need > max(v.Version, 1) {
-		return refusef(ErrVersion, "needs cluster version %d, the cluster is at %d; "+
-			"it rises by itself once all voters run a program that knows it", need, v.Version)
+	need := MinVersion(op)
+	if need <= max(v.Version, 1) {
+		return nil
 	}
-	return nil
+
+	remedy := "it rises by itself once all voters run a program that knows it"
+	if need <= OldestPeer {
+		remedy = "it rises once an upgraded node leads: find one with floe members, and run floe transfer ID"
+	}
+	return refusef(ErrVersion, "needs cluster version %d, the cluster is at %d; %s", need, v.Version, remedy)
 }
 
 // changesUserData reports whether op changes user data, such as topics or routes. The batch with which a node joins by

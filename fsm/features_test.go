@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"floe/fsm"
@@ -22,6 +23,22 @@ func TestOnlyReceiptsAndAPrefetchNeedVersion11(t *testing.T) {
 		}
 		if err := nodeForGroups(t, fsm.Version11).op(op).Err(); err != nil {
 			t.Errorf("%T applied at version 11: %v", op, err)
+		}
+	}
+}
+
+func TestRefusalForAVersionNamesWhatRaisesIt(t *testing.T) {
+	for _, row := range []struct {
+		op   fsm.Op
+		want string
+	}{
+		{op: billing, want: "floe transfer"},
+		{op: withReceipts, want: "floe transfer"},
+		{op: fsm.RetireSecrets{}, want: "once all voters run"},
+	} {
+		err := nodeAt(fsm.OldestServed).View().Supports(row.op)
+		if !errors.Is(err, fsm.ErrVersion) || !strings.Contains(err.Error(), row.want) {
+			t.Errorf("%T: got %v, want %q", row.op, err, row.want)
 		}
 	}
 }

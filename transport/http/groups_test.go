@@ -53,7 +53,7 @@ func TestGroupKeepsItsPrefetchUnlessARequestHasOne(t *testing.T) {
 func TestVersion10RefusesBadSettingsAndNeedsNoRaiseForPrefetch0(t *testing.T) {
 	g, c := groupAPI(fsm.Version10)
 	g.Must(fsm.CreateTopic{Name: "t.a"}, fsm.CreateTopic{Name: "literal.*"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: ">", Durable: true}})
-	const older = "needs cluster version 11, the cluster is at 10; it rises by itself once all voters run a program that knows it"
+	const older = "needs cluster version 11, the cluster is at 10; it rises once an upgraded node leads: find one with floe members, and run floe transfer ID"
 	for _, request := range []struct {
 		path, body string
 		status     int
