@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"floe/fsm"
 	"floe/transport/http/api"
 )
 
@@ -102,5 +103,27 @@ func TestRowsWithUnknownRatesComeBeforeIdleOnes(t *testing.T) {
 	}
 	if text := got.text(); !strings.Contains(text, " -  type 7") || !strings.Contains(text, " 0.0  type 0") {
 		t.Errorf("got:\n%s", text)
+	}
+}
+
+func TestTopWarnsOnlyIfAnOlderNodeCanOmitABusyTopic(t *testing.T) {
+	full := make([]api.TopicTraffic, api.TopLimit)
+	for name, row := range map[string]struct {
+		top     api.Top
+		version uint32
+		warns   bool
+	}{
+		"an older node responds":    {top: api.Top{Topics: full}, version: fsm.Version9, warns: true},
+		"an upgraded node responds": {top: api.Top{Truncated: true}, version: fsm.Version11, warns: true},
+		"fewer topics":              {top: api.Top{Topics: full[1:]}, version: fsm.Version11},
+		"all nodes are upgraded":    {top: api.Top{Topics: full, Truncated: true}, version: fsm.Version12},
+	} {
+		sample := topSample{top: row.top}
+		sample.status.ClusterVersion = row.version
+
+		r := topRates{Warning: sample.warning()}
+		if text := r.text(); strings.Contains(text, "warning: a busy topic can be missing") != row.warns {
+			t.Errorf("%s: got\n%s", name, text)
+		}
 	}
 }
