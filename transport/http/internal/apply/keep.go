@@ -11,6 +11,7 @@ import (
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/topics/subject"
+	"floe/transport/http/api"
 )
 
 // desiredKeeps holds what the files leave to others. The state cannot tell that: a cost that differs from its line may
@@ -69,6 +70,26 @@ func (d *desiredKeeps) keepsGrant(v *fsm.View, who string) bool {
 	return slices.ContainsFunc(v.Tokens, func(t fsm.Token) bool { return t.Name == name })
 }
 
+// checkExceptions refuses a line for the grant of a token that is no exception. Deleting that line later would leave the
+// grant in force, and the drift check would pass.
+func (d *desiredKeeps) checkExceptions(principals []string) error {
+	if d.ownTokens == nil {
+		return nil
+	}
+
+	var lacking []string
+	for _, who := range principals {
+		if name, isToken := access.TokenName(who); isToken && !d.ownTokens[name] {
+			lacking = append(lacking, name)
+		}
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+	return errorf(api.BadRequest, "because of \"keep tokens\", deleting the line for %s%s would not remove its grant; nothing was changed. Add this line: %s",
+		access.Token(lacking[0]), andMore(len(lacking)-1), keepTokensExcept(lacking))
+}
+
 // warnOfKeptGrants warns once, as warnOfUnlisted does.
 func (p *applyPlan) warnOfKeptGrants(principals []string) {
 	if len(principals) == 0 {
@@ -82,11 +103,19 @@ func (p *applyPlan) warnOfKeptGrants(principals []string) {
 // keepTokensLine returns the command with which an export leaves later tokens to those who add them. It excepts the
 // tokens whose grants the export has, so that deleting such a line still prunes the grant.
 func keepTokensLine(v *fsm.View) string {
-	words := []string{"keep tokens"}
+	var names []string
 	for _, g := range v.Grants.Grants() {
 		if name, isToken := access.TokenName(g.Who); isToken {
-			words = append(words, "--except", quoteWord(name))
+			names = append(names, name)
 		}
+	}
+	return keepTokensExcept(names)
+}
+
+func keepTokensExcept(names []string) string {
+	words := []string{"keep tokens"}
+	for _, name := range names {
+		words = append(words, "--except", quoteWord(name))
 	}
 	return strings.Join(words, " ")
 }

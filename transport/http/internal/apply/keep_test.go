@@ -103,6 +103,25 @@ func TestDeletingTheLineOfAnExportedTokenPrunesItsGrant(t *testing.T) {
 	}
 }
 
+func TestAddingALineForATokenNeedsAnExceptionSoThatDeletingItPrunes(t *testing.T) {
+	w := newFixture(t).withRoot()
+	w.applyWith(t, apitest.Files("a", "access default deny"), asRoot...)
+	export := w.exportAsRoot(t, "access.txt")
+	w.addTokenWithGrant("a")
+	w.addTokenWithGrant("b")
+	w.addTokenWithGrant("other")
+	const grants = "access grant token:a --subscribe B; access grant token:b; access grant 10.0.0.1"
+	const exceptions = "keep tokens --except a --except b"
+
+	w.refuses(t, apitest.Files("access.txt", export, "team.txt", grants), "Add this line: "+exceptions+`"`, asRoot...)
+
+	w.applyWith(t, apitest.Files("access.txt", export+exceptions, "team.txt", grants), asRoot...)
+	w.applyWith(t, apitest.Pruning(apitest.Files("access.txt", export+exceptions)), asRoot...)
+	if want := []string{"token:other"}; !slices.Equal(w.principals(), want) {
+		t.Errorf("grants of %q, want %q", w.principals(), want)
+	}
+}
+
 func TestKeepCostsLeavesOnlyTheCostsOfExistingLinksFromMatchingTopics(t *testing.T) {
 	w := newFixture(t).withRoot()
 	w.applyWith(t, apitest.Files("g", `create a.x b c; clusters add east h1

@@ -228,11 +228,16 @@ func (p *applyPlan) grants(d *desired) ([]fsm.Op, error) {
 	if err := p.checkAdministrator(); err != nil { // also without a change, because the verdict reveals the grants
 		return nil, err
 	}
+	principals := slices.Sorted(maps.Keys(d.grants))
+	if err := d.checkExceptions(principals); err != nil {
+		return nil, err
+	}
+
 	op := fsm.ChangeAccess{By: p.requester}
 	if d.accessDefault != accessDefault(p.all) {
 		op.Default = d.accessDefault
 	}
-	for _, who := range slices.Sorted(maps.Keys(d.grants)) {
+	for _, who := range principals {
 		if old := p.all.Grants.Of(who); old == nil || GrantLine(old.Grant()) != d.grants[who].text {
 			op.Set = append(op.Set, d.grants[who].value)
 		}
