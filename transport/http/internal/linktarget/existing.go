@@ -72,11 +72,18 @@ func (c ClusterLink) Identity(ctx context.Context, v *fsm.View, probe Probe) (to
 			return byInstance, c.checkConversion(v, old)
 		}
 		if err != nil && c.Replace && namesake == nil {
-			return byName, c.refuse(api.Unreachable, old, "whose server does not respond, and may be this cluster; to convert it, "+
-				"try again when it responds, or correct its address with --at; to add a second link, leave out --replace")
+			return byName, c.refuseUnverified(old, err)
 		}
 	}
 	return byName, c.checkNamesake(ctx, probe, namesake)
+}
+
+// refuseUnverified refuses to convert old, whose server has failed the probe. That may last, as when the server demands
+// a certificate. So the error also names the conversion by instance name, which needs no response.
+func (c ClusterLink) refuseUnverified(old *topics.Link, probeErr error) error {
+	return c.refuse(api.Unreachable, old, "whose server may be the cluster %q, but fails: %v; to convert the link, try again when it responds, "+
+		"or correct its address with --at; if you know that it is this cluster, run `floe clusters add %s HOST:7400` and `%s`; "+
+		"to add a second link, leave out --replace", c.Peer.Name, probeErr, shellescape.Quote(c.Peer.Instance), c.command(c.Peer.Instance))
 }
 
 // checkConversion returns an error unless old, which leads to the target under another name, may be converted.
