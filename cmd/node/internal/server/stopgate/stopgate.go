@@ -130,7 +130,7 @@ func (g *Gate) awaitMajority(ctx context.Context) {
 		}
 		if !count.futile() && time.Since(lastLeader) < electionPatience {
 			lastNeeded = time.Now()
-			if absent := strings.Join(count.absent, ","); absent != logged {
+			if absent := strings.Join(count.missing(), ","); absent != logged {
 				log.Warn("waiting to stop, because the cluster would lose its majority; "+
 					"`floe settings stop-wait off` ends the wait", "unavailable", absent, "limit", g.config.Limit())
 				logged = absent
@@ -162,9 +162,10 @@ type tally struct {
 	// voters is the number of all voters, and votes reports whether this node is one of them.
 	voters int
 	votes  bool
-	// ready counts the other voters that are ready and not leaving. absent lists the rest of them.
-	ready  int
-	absent []string
+	// ready counts the other voters that are ready and not leaving. absent lists the rest of them, and gone those of the
+	// rest that did not respond or are leaving.
+	ready        int
+	absent, gone []string
 	// active counts the voters that responded and are not leaving, and withLeader those of them that know a leader.
 	// Both include this node.
 	active, withLeader int
@@ -178,6 +179,15 @@ func (t tally) majority() int { return t.voters/2 + 1 }
 
 // canSpare reports whether the node may stop now. One or two voters never keep their majority through a restart.
 func (t tally) canSpare() bool { return !t.votes || t.voters < 3 || t.ready >= t.majority() }
+
+// missing returns the voters to wait for. If too many are gone, it names only those: their loss can have begun an
+// election, during which no voter is ready.
+func (t tally) missing() []string {
+	if t.active-1 < t.majority() {
+		return t.gone
+	}
+	return t.absent
+}
 
 // futile reports whether waiting preserves nothing: this node is in no majority or adds nothing to one, or the cluster
 // is being shut down.
@@ -210,6 +220,7 @@ func (g *Gate) poll(ctx context.Context) (t tally) {
 			t.absent = append(t.absent, id)
 		}
 		if !active {
+			t.gone = append(t.gone, id)
 			continue
 		}
 		t.active++

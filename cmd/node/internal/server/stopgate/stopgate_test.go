@@ -255,6 +255,7 @@ func TestVoterWaitsUnlessTheOthersCanStoreChanges(t *testing.T) {
 				c.askToStop(1)
 				if test.waits {
 					c.wantRunningAfter(10*time.Second, 3)
+					c.wantLogged("unavailable=n3 ", 1)
 					c.full.Clear()
 					gate(c)
 				}
@@ -350,5 +351,23 @@ func TestVoterDoesNotWaitForADeadVoterThatHasAReplacement(t *testing.T) {
 		if _, err := c.Leader().Propose(c.t.Context(), fsm.CreateTopic{Name: "a"}, "test"); err != nil {
 			c.t.Error(err)
 		}
+	})
+}
+
+// The operator repairs the member that the log names, so a voter that only takes part in an election is not one.
+func TestLogNamesOnlyTheLostLeaderDuringAnElection(t *testing.T) {
+	withCluster(t, 3, 3, func(c *gatedCluster) {
+		if leader := c.Leader(); leader != c.Nodes[0] {
+			t.Fatalf("leader = %s, want n1", leader.Name)
+		}
+		c.Network.Cut("n2", "n3", clustertest.Raft) // prolongs the election
+		c.Network.Cut("n3", "n2", clustertest.Raft)
+		c.Nodes[0].Kill()
+		c.askToStop(1)
+		c.wantRunningAfter(10*time.Second, 2)
+		c.Network.HealAll()
+		c.wantRunningAfter(10*time.Second, 2)
+		c.wantLogged("waiting to stop", 1)
+		c.wantLogged("unavailable=n1 ", 1)
 	})
 }
