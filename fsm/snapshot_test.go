@@ -36,7 +36,7 @@ func graphNode() *node {
 // may be added but never changed.
 func goldenSnapshots() map[string]*node {
 	return map[string]*node{"graph": graphNode(), "routes": routesNode(), "apps": appsNode(), "facts": factsNode(), "restore": restoringNode(), "messages": messagesNode(), "tokens": tokensNode(),
-		"grants": protectedNode(), "version6": version6Node()}
+		"grants": protectedNode(), "version6": version6Node(), "version12": version12Node()}
 }
 
 // version6Node adds a policy, standby mode, an exception, certificates and the access default to factsNode.
@@ -53,6 +53,24 @@ func version6Node() *node {
 		mayOnlySubscribe("cert:a", "t"),
 		commands["access-default"].Op,
 		subscribeWith("certified", credential("c2", 9, "ca")),
+	} {
+		if refused := n.op(op).Refused; refused != nil {
+			panic(fmt.Sprintf("%T: %v", op, refused))
+		}
+	}
+	return n
+}
+
+// version12Node adds Slice definitions, a policy without a limit, a former secret and vacated addresses to tokensNode.
+func version12Node() *node {
+	n := tokensNode()
+	n.op(fsm.RaiseVersion{Version: fsm.Version12})
+	n.op(registerKPI)
+	for _, op := range []fsm.Op{
+		golden()["set-slice"].Op,
+		fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
+		fsm.RenewToken{Name: "root", Secret: fsm.Secret{Hash: fsm.HashToken("c"), Made: 8}},
+		vacate(n, registerKPI.Name),
 	} {
 		if refused := n.op(op).Refused; refused != nil {
 			panic(fmt.Sprintf("%T: %v", op, refused))

@@ -38,7 +38,7 @@ func TestLinkToAnOlderReleaseKeepsItsBacklogUntilTheUpgrade(t *testing.T) {
 func (r release) checkLinkWaits(t *testing.T) {
 	c, east := floetest.NewCluster(t, 3), floetest.NewNode(t, "east")
 	first := c.Nodes[0]
-	east.Program = floetest.BuildRelease(t, r.commit)
+	east.Program = r.program(t)
 	east.Start()
 	for _, n := range c.Nodes {
 		n.Start("--join", c.Peers(), "--bootstrap-expect", "3")

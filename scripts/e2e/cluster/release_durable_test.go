@@ -28,7 +28,7 @@ const (
 // startNode starts a single node of the release.
 func (r release) startNode(t *testing.T) *floetest.Node {
 	n := floetest.NewNode(t, "n1")
-	n.Program = floetest.BuildRelease(t, r.commit)
+	n.Program = r.program(t)
 	n.Start()
 	n.WaitReady()
 	return n

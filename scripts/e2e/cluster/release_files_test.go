@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -25,16 +26,18 @@ var endCount = regexp.MustCompile(`^(\w+\|end)\|\d+`)
 // exportedLines returns the files of an export by name, without their comments and counts.
 func exportedLines(t *testing.T, dir string) map[string]string {
 	t.Helper()
-	entries, err := os.ReadDir(dir)
-	noError(t, err)
 	files := map[string]string{}
-	for _, e := range entries {
-		for line := range strings.Lines(harness.ReadFile(t, filepath.Join(dir, e.Name()))) {
+	noError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		for line := range strings.Lines(harness.ReadFile(t, filepath.Join(dir, name))) {
 			if !strings.HasPrefix(line, "#") {
-				files[e.Name()] += endCount.ReplaceAllString(line, "$1")
+				files[name] += endCount.ReplaceAllString(line, "$1")
 			}
 		}
-	}
+		return nil
+	}))
 	return files
 }
 
@@ -102,7 +105,7 @@ const weatherSlice = "module Demo { interface Weather { idempotent void report(s
 
 // writeRecording records six events of different kinds, and the copies that a link makes of two.
 func (r release) writeRecording(t *testing.T) {
-	text := recordEvents(t, floetest.BuildRelease(t, r.commit), 8, func(n *floetest.Node) {
+	text := recordEvents(t, r.program(t), 8, func(n *floetest.Node) {
 		publishNumbered(t, n, 0, 1)
 		n.Must("pub", "A", "--slice", harness.TempFile(t, weatherSlice), "--op", "report", `{"sensor": "s1", "temperature": 20.5}`)
 		n.Must("pub", "A", "too costly for the link", "--cost", "9", "--context", "unit=°C")

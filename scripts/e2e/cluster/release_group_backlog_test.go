@@ -63,7 +63,7 @@ func awaitGroupBacklog(t *testing.T, n *floetest.Node, want int) {
 // durableEvents, and holds a full window. The fixture also has a backup, and the ids of the events that the worker got.
 func (r release) writeGroup(t *testing.T) {
 	n := newWorkerNode(t)
-	n.Program = floetest.BuildRelease(t, r.commit)
+	n.Program = r.program(t)
 	n.Start()
 	n.WaitReady()
 	n.Must("create", "A")

@@ -41,7 +41,7 @@ func startPair(t *testing.T, c *floetest.Cluster, host, firstProgram, secondProg
 
 // writeHandover kills two nodes while one hands a durable backlog to the other, and saves both directories.
 func (r release) writeHandover(t *testing.T) {
-	program := floetest.BuildRelease(t, r.commit)
+	program := r.program(t)
 	taker, giver := startPair(t, handoverNodes(t), takerHost, program, program)
 	publishNumbered(t, giver, 0, handoverEvents)
 	client := giver.Client(floetest.Patience)

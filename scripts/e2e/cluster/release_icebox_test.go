@@ -79,7 +79,7 @@ func (r release) writeIceBox(t *testing.T) {
 	noError(t, box.Process.Signal(syscall.SIGTERM))
 	noError(t, box.Wait())
 
-	box = startIceBox(t, floetest.BuildRelease(t, r.commit), n)
+	box = startIceBox(t, r.program(t), n)
 	subscribeForever(t, n, "B", "B:tcp -h "+iceBoxHost+" -p 10001")
 	n.Must("destroy", "gone")
 	n.Must("create", "after the import")
@@ -144,7 +144,7 @@ func (r release) writeReplicas(t *testing.T) {
 	subscribeForever(t, n, "A", "A:tcp -h "+replicasHost+" -p 10001")
 	kill(boxes)
 
-	boxes = startReplicas(t, floetest.BuildRelease(t, r.commit), c)
+	boxes = startReplicas(t, r.program(t), c)
 	subscribeForever(t, n, "B", "B:tcp -h "+replicasHost+" -p 10001")
 	n.Must("destroy", "gone")
 	n.Must("policy", "set", ">", "--durable", "--keep", fixtureKeep)

@@ -15,7 +15,7 @@ import (
 // run runs a command of the release, and returns its output.
 func (r release) run(t *testing.T, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(floetest.BuildRelease(t, r.commit), args...)
+	cmd := exec.Command(r.program(t), args...)
 	cmd.Env = append(cmd.Environ(), "XDG_STATE_HOME="+t.TempDir())
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -60,7 +60,7 @@ func wantContent(t *testing.T, dir string, nodes ...*floetest.Node) {
 func (r release) writeReturnedVote(t *testing.T) {
 	c := floetest.NewCluster(t, 4, "--auto-remove", "1h")
 	for _, n := range c.Nodes {
-		n.Program = floetest.BuildRelease(t, r.commit)
+		n.Program = r.program(t)
 		n.Start("--join", c.Peers(), "--bootstrap-expect", "4")
 	}
 	c.WaitVoters(4)

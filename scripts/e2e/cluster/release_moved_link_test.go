@@ -27,7 +27,7 @@ func (r release) writeMovedLink(t *testing.T) {
 	near, far := movedLinkNodes(t)
 	former := floetest.NewNode(t, "former")
 	for n, topic := range map[*floetest.Node]string{near: "A", former: "X", far: "X"} {
-		n.Program = floetest.BuildRelease(t, r.commit)
+		n.Program = r.program(t)
 		n.Start()
 		n.WaitReady()
 		n.Must("create", topic)

@@ -32,6 +32,9 @@ func TestReleaseDataIsRaisedByTwoOfThreeVoters(t *testing.T) {
 	needs.Heavy(t)
 	t.Parallel()
 	for _, r := range releasesWithClusters(t) {
+		if r.name == "v0.15.0" { // from here on, the data is above that version
+			break
+		}
 		t.Run(r.name, func(t *testing.T) {
 			c, dir := unpackCluster(t, r.archive())
 			useToken(c, dir)

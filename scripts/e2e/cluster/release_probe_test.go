@@ -72,7 +72,7 @@ func getsIndications(t *testing.T, n *floetest.Node, host string, subscription i
 func (r release) writeWithdrawn(t *testing.T) {
 	silenceXApp(t)
 	n := newProbingNode(t)
-	n.Program = floetest.BuildRelease(t, r.commit)
+	n.Program = r.program(t)
 	n.Start()
 	n.WaitReady()
 	subscribeXApps(t, n, 8, silentHost)

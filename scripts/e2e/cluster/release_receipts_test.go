@@ -41,7 +41,7 @@ func publishForReceipt(t *testing.T, conn *nats.Conn, number int) {
 // also has a backup, and the ids of the events that the worker got.
 func (r release) writeReceipts(t *testing.T) {
 	n := newWorkerNode(t)
-	n.Program = floetest.BuildRelease(t, r.commit)
+	n.Program = r.program(t)
 	n.Start()
 	n.WaitReady()
 	n.Must("create", "A")

@@ -82,7 +82,7 @@ func (r release) startLinked(t *testing.T, policy []string, eastFlags ...string)
 	west, east = spoolNodes(t)
 	east.Flags = eastFlags
 	for n, topic := range map[*floetest.Node]string{west: "A", east: "B"} {
-		n.Program = floetest.BuildRelease(t, r.commit)
+		n.Program = r.program(t)
 		n.Start()
 		n.WaitReady()
 		n.Must("create", topic)
@@ -221,6 +221,9 @@ func serveSubscribersAt(t *testing.T, host string, handle func(number int, r *pr
 	var mu sync.Mutex
 	events := map[string][]int{}
 	server := ice.Serve(l, func(r *proto.Request) {
+		if string(r.Operation) == "ice_ping" { // floe checks that a durable subscriber exists
+			return
+		}
 		label, _ := r.Context.Lookup("n")
 		number, badLabel := strconv.Atoi(string(label))
 		if text, err := ice.ReadText(r.Encaps); err != nil || badLabel != nil || string(r.Operation) != "event" || text != spoolPayload(number) {

@@ -26,8 +26,20 @@ var keep = flag.String("keep", "", "write the data of this `RELEASE` to testdata
 
 const releaseDir = "testdata/releases"
 
-// release is a past release that has fixtures.
+// release is a release that has fixtures. The next one has no commit yet.
 type release struct{ name, commit string }
+
+// unreleased lists the next release once its formats are final, and its fixtures recorded.
+var unreleased = []release{{name: "v0.15.0"}}
+
+// program returns the binary of the release.
+func (r release) program(t *testing.T) string {
+	t.Helper()
+	if r.commit == "" {
+		return floetest.Binary()
+	}
+	return floetest.BuildRelease(t, r.commit)
+}
 
 func releases(t *testing.T) []release {
 	t.Helper()
@@ -121,11 +133,13 @@ var fixturesSince = map[string][]string{
 	"v0.10.0": {"group.tar.gz"},
 	"v0.11.0": {"receipts.tar.gz"},
 	"v0.12.0": {"moved.tar.gz"},
+	"v0.15.0": {"log.settings.tar.gz", "snapshot.settings.tar.gz", "orphan.tar.gz", "messages.tar.gz"},
 }
 
 // omittedSpools lists the spools that a release does not record, because the code that writes them has not changed.
 var omittedSpools = map[string][]string{
 	"v0.11.0": {"spool.tar.gz", "killed.spool.tar.gz", "window.spool.tar.gz", "durable.window.spool.tar.gz"},
+	"v0.15.0": {"spool.tar.gz", "window.spool.tar.gz", "durable.window.spool.tar.gz"},
 }
 
 // onlyNewFixtures lists the releases that change no stored format, and so record only the fixtures that they introduce.
@@ -140,7 +154,7 @@ func (r release) omits(suffix string) bool {
 
 // releasesWithClusters returns the releases that have recorded a three-node cluster.
 func releasesWithClusters(t *testing.T) []release {
-	return slices.DeleteFunc(releases(t), func(r release) bool { return r.omits("tar.gz") })
+	return slices.DeleteFunc(slices.Concat(releases(t), unreleased), func(r release) bool { return r.omits("tar.gz") })
 }
 
 // forEachFixture marks the test as parallel, and checks the fixtures with a suffix one after the other.
@@ -159,7 +173,7 @@ func forEachFixture(t *testing.T, suffix string, check func(t *testing.T, path s
 // With -keep, this test writes the fixtures of a release. It is not parallel, so it ends before the tests that read them.
 func TestReleaseFixturesExist(t *testing.T) {
 	var suffixes []string
-	for _, r := range releases(t) {
+	for _, r := range slices.Concat(releases(t), unreleased) {
 		if r.name == *keep {
 			t.Run("cluster", r.write)
 			t.Run("spools", r.writeSpools)
@@ -179,6 +193,9 @@ func TestReleaseFixturesExist(t *testing.T) {
 			t.Run("group", r.writeGroup)
 			t.Run("receipts", r.writeReceipts)
 			t.Run("moved", r.writeMovedLink)
+			t.Run("settings", r.writeSettings)
+			t.Run("orphan", r.writeOrphan)
+			t.Run("messages", r.writeMessages)
 		}
 		suffixes = append(suffixes, fixturesSince[r.name]...)
 		for _, suffix := range suffixes {
@@ -325,7 +342,7 @@ func stateText(t *testing.T, n *floetest.Node) string {
 // write runs a cluster of the release, and saves its data directories, a backup and an export as fixtures.
 func (r release) write(t *testing.T) {
 	t.Helper()
-	program := floetest.BuildRelease(t, r.commit)
+	program := r.program(t)
 	far := startFar(t, program)
 	c := startClusterOf(t, program, "--snapshot-threshold", "8", "--snapshot-interval", "200ms")
 	n := c.Nodes[0]

@@ -29,7 +29,9 @@ func (r *listedReplicas) keepDataIn(parent string) {
 // writeFormerHosts saves the replicas of a release after replica 3 has replaced replica 2, which does not know that yet.
 func (r listedReplicas) writeFormerHosts(release string) {
 	releases := strings.Fields(harness.ReadFile(r.t, releaseDir+"releases.txt"))
-	r.program = floetest.BuildRelease(r.t, releases[slices.Index(releases, release)+1])
+	if i := slices.Index(releases, release); i >= 0 { // or else it is this build
+		r.program = floetest.BuildRelease(r.t, releases[i+1])
+	}
 	dir := r.t.TempDir()
 	r.keepDataIn(dir)
 	r.start("012", 0, 1, 2)
