@@ -22,7 +22,7 @@ func TestKubernetes(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *namespace){
 		"faults": testFaults, "data": testData, "tls": testTLS, "old-release": testOldRelease, "ric": testRIC,
 		"restore": testRestore, "links": testLinks, "scale": testScale, "revisions": testRevisions,
-		"rendered": testRendered, "wrong-order": testWrongOrder,
+		"old-release-tls": testOldReleaseWithTLS, "rendered": testRendered, "wrong-order": testWrongOrder,
 	} {
 		all.Go(func() {
 			slots <- struct{}{}
@@ -361,6 +361,36 @@ func testOldRelease(_ *testing.T, n *namespace) {
 		n.wantPods(before)
 		n.ice.check(t, "the same upgrade again", 0)
 	})
+}
+
+// The former chart served Ice to every pod. An upgrade must neither keep that unasked, nor close the port unasked.
+func testOldReleaseWithTLS(t *testing.T, n *namespace) {
+	n.copyChart(kubernetesFiles("old/scripts/deploy/"+chart), "old")
+	page := n.page("TLS")
+	page.run("cert ca", "cert node", "mv ", "floe-tls", "floe-gossip")
+	install := page.take("helm install")
+	n.mustShell(strings.NewReplacer("scripts/deploy/helm/floe", "./old", "image.tag=1", "image.tag=old").Replace(install))
+	n.awaitVoters(3)
+	n.startIce()
+
+	before := n.pods()
+	upgrade := n.page("Upgrade").take("helm upgrade")
+	withOwnValues := strings.Replace(install, "helm install", "helm upgrade", 1)
+	for _, command := range []string{upgrade, withOwnValues} {
+		_, err := n.shell(command)
+		wantText(t, "the error of "+command, fmt.Sprint(err), "--set 'allowFrom={CIDR,...}'")
+	}
+	n.wantPods(before)
+
+	n.mustShell(upgrade + " --set 'allowFrom={" + anyAddress + "}'")
+	n.awaitVoters(3)
+	wantText(t, "the image of floe-0", n.get("pod/floe-0", "{.spec.containers[0].image}"), "/floe:2")
+	n.ice.check(t, "upgrade with TLS", 0)
+
+	n.mustShell(withOwnValues + " --set-json 'allowFrom=[]'")
+	n.awaitVoters(3)
+	wantText(t, "the status", n.mustFloe("floe-0", "status"), "set allowFrom")
+	n.mustShell(withOwnValues) // the ports are closed already
 }
 
 // testRIC installs one pod in place of rtmgr, and scales it.

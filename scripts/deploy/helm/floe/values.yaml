@@ -14,9 +14,9 @@ clusterDomain: cluster.local
 ipv6: false
 
 # Who may use the plaintext Ice, NATS, RMR, REST and metrics ports. The upgrade's check and Prometheus need the last.
-# If empty: all private ranges. With secrets.tls, those get only the metrics port, and Ice and RMR are closed.
+# If unset or []: all private ranges. With secrets.tls, those get only the metrics port, and Ice and RMR are closed.
 # It does not cover --ice-ssl in extraArgs, whose clients need a certificate or --allow-from=ice-ssl=CIDR.
-allowFrom: []
+allowFrom:
 
 # A pod that lost its volume or was removed joins again when it starts.
 rejoin: true

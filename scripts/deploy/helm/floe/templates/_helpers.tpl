@@ -36,14 +36,23 @@ labels:
 {{/*
 Fails if a release with TLS would serve Ice and RMR to clients that the operator has not named, or needs RMR and names
 none. helm upgrade --reuse-values keeps the default of an earlier chart: the private ranges, at first without IPv6.
+An upgrade without it must not close open ports unless allowFrom says so.
 */}}
 {{- define "floe.checkAllowFrom" -}}
 {{- if .Values.secrets.tls }}
 {{- $private := include "floe.privateRanges" . }}
 {{- $earlierDefaults := list $private (trimSuffix ",fc00::/7" $private) }}
 {{- $nameClients := "name the ranges of those clients, of Prometheus and of this chart's Jobs with --set 'allowFrom={CIDR,...}'" }}
+{{- $choose := print "Either close those ports with --set-json 'allowFrom=[]', or " $nameClients }}
 {{- if has (join "," .Values.allowFrom) $earlierDefaults }}
-{{- fail (printf "allowFrom lists all private ranges, so despite secrets.tls every pod could use Ice and RMR without credentials. Either close those ports with --set-json 'allowFrom=[]', or %s" $nameClients) }}
+{{- fail (print "allowFrom lists all private ranges, so despite secrets.tls every pod could use Ice and RMR without credentials. " $choose) }}
+{{- end }}
+{{- if and .Release.IsUpgrade (kindIs "invalid" .Values.allowFrom) }}
+{{- range dig "spec" "ports" list (lookup "v1" "Service" .Release.Namespace (include "floe.name" .)) }}
+{{- if eq .name "ice" }}
+{{- fail (print "this release serves Ice and RMR, but allowFrom is not set, and with secrets.tls it has no default. " $choose) }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- if and (not .Values.allowFrom) (or .Values.routes .Values.ric.enabled) }}
 {{- fail (printf "with secrets.tls, each of routes and ric.enabled requires allowFrom, because RMR clients have no credentials: %s" $nameClients) }}
