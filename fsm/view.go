@@ -102,6 +102,11 @@ func (m Member) Address(listener string) string {
 	return ""
 }
 
+// AnyMemberHas reports whether at least one member has a listener.
+func (v *View) AnyMemberHas(listener string) bool {
+	return slices.ContainsFunc(v.Members, func(m Member) bool { return m.Address(listener) != "" })
+}
+
 // Equal reports whether all fields of the two members are equal.
 func (m Member) Equal(o Member) bool {
 	if m.ID != o.ID || m.Incarnation != o.Incarnation || m.Program != o.Program || m.Supports != o.Supports ||

@@ -184,7 +184,7 @@ var table = []Entry{
 	{
 		Code:    Advice,
 		Warning: true,
-		Meaning: "The nodes' clocks differ, a setting has no effect, old files are set aside, submgr does not list a subscription, or an RMR application should register or restart.",
+		Meaning: "The nodes' clocks differ, a setting has no effect, Ice subscribers have no listener, old files are set aside, submgr does not list a subscription, or an RMR application should register or restart.",
 		Risk:    "Certificates and tokens end at the wrong time, the files take space, and the application may have wrong routes.",
 		Remedy:  "Run `floe status`, which names the remedy.",
 	},

@@ -13,11 +13,11 @@ import (
 
 // reportOmittedTopics adds a problem if the apps' tables lack routes to topics, because no listener takes those messages.
 func reportOmittedTopics(v *fsm.View, all *finding.List) {
-	if len(v.Apps) == 0 || v.Distribution.Standby || anyMemberHas(v, topicListener) {
+	if len(v.Apps) == 0 || v.Distribution.Standby || v.AnyMemberHas(topicListener) {
 		return
 	}
 
-	canRelay := anyMemberHas(v, relayListener)
+	canRelay := v.AnyMemberHas(relayListener)
 	isServed := servedSenders(v.Apps)
 	omitted := map[string]bool{}
 	for e := range v.Routes.State().Table.TopicEntries() {
@@ -37,10 +37,6 @@ func reportOmittedTopics(v *fsm.View, all *finding.List) {
 		all.Add(finding.Routes, "topics get no messages from RMR applications, because no node has the listener rmr-topics; "+
 			"open it (--listeners, --rmr-topics), or remove their routes: "+brief.Join(slices.Sorted(maps.Keys(omitted)), ", "))
 	}
-}
-
-func anyMemberHas(v *fsm.View, listener string) bool {
-	return slices.ContainsFunc(v.Members, func(m fsm.Member) bool { return m.Address(listener) != "" })
 }
 
 // servedSenders returns a function that reports whether a sender in a route is one of apps.

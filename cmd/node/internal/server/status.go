@@ -30,6 +30,7 @@ func (n *Node) makeStatus() error {
 	s.add("the calls from the RIC's managers", finding.RICInventory, n.nbi.Problems)
 	s.addMixed("the route tables", func() finding.List { return manager.Findings(view()) })
 	s.addMixed("the distribution of routes", n.manager.Findings)
+	s.addMixed("the closed listeners", func() finding.List { return closedListeners(view()) })
 	s.add("the linked clusters", finding.DeliveryStuck, n.federation.Problems)
 	s.add("the streams between nodes", finding.Node, n.native.Problems)
 	s.add("the broken streams between nodes", finding.EventsLost, n.native.Losses)
