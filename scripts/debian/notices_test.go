@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"floe/scripts/floetest/needs"
 )
 
 // checkNotices checks that notices have Go's licence, one for each module that a binary links, and the NOTICE files.
@@ -27,9 +29,7 @@ func checkNotices(t *testing.T, binary, notices string) {
 }
 
 func TestNoticesCoverTheLinkedModules(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds floe")
-	}
+	needs.Time(t)
 	const script = `cd ../.. && source scripts/build.sh && build_static v1.2.3 "$1" && licence_notices "$1"`
 	binary := filepath.Join(t.TempDir(), "floe")
 	checkNotices(t, binary, run(t, "bash", "-c", script, "bash", binary))
