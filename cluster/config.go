@@ -124,8 +124,9 @@ type Config struct {
 	// Join lists peer addresses (host:port) of the cluster to join at the first start. Later they only help to find
 	// other nodes. If it is empty, a first start bootstraps a cluster of one.
 	Join []string
-	// CheckFormerCluster delays a first start without Join by 3 s. Run fails if in that time a cluster reports a member at
-	// this node's address: the node has then lost its data. A node that holds a restored backup does not wait.
+	// CheckFormerCluster delays a bootstrap by 3 s. Without Join, Run fails if in that time a cluster reports a member at
+	// this node's address: the node has then lost its data. With Join, it keeps waiting to join. A node that
+	// holds a restored backup or replaces its member does not wait.
 	CheckFormerCluster bool
 	// BootstrapExpect, with Join, is the number of new nodes that bootstrap a cluster together. 0 disables this.
 	BootstrapExpect int

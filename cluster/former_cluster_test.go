@@ -113,6 +113,80 @@ func TestEmptyNodeThatAdvertisesAnotherNameStartsNoSecondCluster(t *testing.T) {
 	})
 }
 
+// emptyFounders starts three of five nodes without their data. Like the production guide's, their join lists lack the
+// two nodes that joined later.
+func emptyFounders(t *testing.T, down time.Duration) (c *clustertest.Cluster, founders, survivors []*clustertest.Node) {
+	c = clustertest.New(t, 5)
+	founders, survivors = c.Nodes[:3], c.Nodes[3:]
+	join := c.Addresses()[:3]
+	time.Sleep(time.Minute) // the rounds of hellos become rare
+	clustertest.Kill(founders...)
+	time.Sleep(down)
+	for _, n := range founders {
+		n.Config.DataDir, n.Config.Join = t.TempDir(), join
+		n.Config.BootstrapExpect, n.Config.CheckFormerCluster = 3, true
+	}
+	startAll(founders...)
+	return c, founders, survivors
+}
+
+func TestEmptyFoundersStartNoSecondClusterBesideUnlistedSurvivors(t *testing.T) {
+	for _, down := range []time.Duration{0, time.Second, time.Minute} {
+		t.Run(down.String(), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				c, founders, survivors := emptyFounders(t, down)
+				time.Sleep(time.Minute)
+				for _, n := range founders {
+					if id := n.Identity(); id.State != logstore.New {
+						t.Fatalf("%s is %s in cluster %s", n.Name, id.State, id.ClusterID)
+					}
+					if problems := strings.Join(n.Problems(), "; "); !strings.Contains(problems, "run `floe remove "+n.Name+"`") {
+						t.Errorf("the problems of %s do not name the remedy: %s", n.Name, problems)
+					}
+				}
+
+				clustertest.Kill(survivors...)
+				clustertest.Kill(founders...)
+				startAll(founders...)
+				c.WaitReady()
+			})
+		})
+	}
+}
+
+func TestFoundersThatAreEmptiedInTurnBootstrapAfterTheLast(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		join := c.Addresses()
+		clustertest.Kill(c.Nodes[:2]...)
+		for _, n := range c.Nodes {
+			time.Sleep(10 * time.Second)
+			if n.Running() {
+				n.Kill()
+			}
+			n.Config.DataDir, n.Config.Join = t.TempDir(), join
+			n.Config.BootstrapExpect, n.Config.CheckFormerCluster = 3, true
+			n.Start()
+		}
+		c.WaitReady()
+	})
+}
+
+func TestFoundersBootstrapRightAfterTheWaitForAFormerCluster(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := planBootstrap(t)
+		for _, n := range c.Nodes {
+			n.Config.CheckFormerCluster = true
+		}
+		began := time.Now()
+		startAll(c.Nodes...)
+		c.WaitReady()
+		if took := time.Since(began); took < 3*time.Second || took > 4*time.Second {
+			t.Errorf("it took %v of virtual time, want a little over 3 s", took)
+		}
+	})
+}
+
 func TestRefusedNodeBootstrapsOnceTheNamedReportIsDeleted(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)

@@ -73,7 +73,7 @@ func (j *Joiner) ServePromise(_ context.Context, _ string, r promiseRequest) (pr
 	defer j.mu.Unlock()
 	eligible := j.Life.State() == lifecycle.New && !j.sawCluster.Load() && j.BootstrapExpect > 0 && j.yieldsTo(r.ID, r.Backup, r.Kept)
 	free := j.promise.to == "" || j.promise.to == r.Nonce || time.Now().After(j.promise.until)
-	if !eligible || !free || j.promise.collecting {
+	if !eligible || !free || j.promise.collecting || j.claim.Load() != nil {
 		return promiseReply{}, nil
 	}
 	j.promise = promise{to: r.Nonce, until: time.Now().Add(promiseTTL)}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"al.essio.dev/pkg/shellescape"
@@ -20,6 +21,9 @@ import (
 // A node that has lost its data and has no join list looks like the first node of a new cluster. Only its former cluster
 // knows better, and keeps sending hellos to its address. So the node waits for those before it bootstraps. It never acts
 // on a later hello, because old nodes that return could then stop a restored cluster.
+//
+// The same goes for nodes with --bootstrap-expect whose join lists lack the members that were added later. They keep running,
+// because a listed node may still admit them.
 
 // FormerClusterWait is how long a new node waits for a hello. A leader that misses a member sends one at least every
 // discovery.MaxInterval, plus the time that a round takes.
@@ -41,7 +45,8 @@ type claim struct {
 
 // NoteHello records whether the sender of a hello expects a member at this node's address.
 func (j *Joiner) NoteHello(from discovery.Hello) {
-	if from.State != logstore.Member || !j.AwaitsFormerCluster() {
+	listens := j.AwaitsFormerCluster() || j.mayLackSurvivors() && j.Life.Identity().State == logstore.New
+	if from.State != logstore.Member || !listens {
 		return
 	}
 	if id := j.expectedBy(from); id != "" {
@@ -67,6 +72,37 @@ func (j *Joiner) expectedBy(from discovery.Hello) string {
 // AwaitsFormerCluster reports whether this new node will bootstrap, unless a cluster claims its address first.
 func (j *Joiner) AwaitsFormerCluster() bool {
 	return j.CheckFormerCluster && j.Backup == "" && j.Life.Identity().State == logstore.New && j.WillBootstrap()
+}
+
+// mayLackSurvivors reports whether this node could bootstrap with others beside members that its join list lacks. A node
+// that replaces its member must list and count all nodes.
+func (j *Joiner) mayLackSurvivors() bool {
+	return j.CheckFormerCluster && j.BootstrapExpect > 0 && j.Backup == "" && !j.replacesMember()
+}
+
+// awaitsSurvivors reports whether it is too early to bootstrap with others, because a claim may still come.
+func (j *Joiner) awaitsSurvivors() bool {
+	return j.mayLackSurvivors() && time.Since(j.Started) < FormerClusterWait
+}
+
+// unlistedClaim returns the claim of a node that is not among the hellos from the join list, or nil. The claim of a listed
+// node is dropped, because its hellos show whether the cluster still exists.
+func (j *Joiner) unlistedClaim(hellos []discovery.Hello) *claim {
+	c := j.claim.Load()
+	if c != nil && slices.ContainsFunc(hellos, func(h discovery.Hello) bool { return h.ID == c.reporter }) {
+		j.claim.Store(nil)
+		return nil
+	}
+	return c
+}
+
+// describeWait is the problem of a node that does not bootstrap with others because of the claim.
+func (c *claim) describeWait() string {
+	return fmt.Sprintf("in no cluster yet: node %s has reported that member %s of cluster %s belongs at this node's address, "+
+		"so no second cluster is started. If the data is elsewhere (another --data, an unmounted disk), start with that. "+
+		"If it is lost, run `floe remove %[2]s` on that cluster, or floe recover if it has no majority, and start with "+
+		"--join %[4]s%[5]s. For a new cluster, stop the old nodes and restart this one",
+		c.reporter, c.expected, c.cluster, shellescape.Quote(c.reporterAddress), advice.AndJoinToken)
 }
 
 // beginAlone bootstraps a cluster of one, unless the node's address belongs to a member of an existing cluster.

@@ -137,6 +137,10 @@ func (j *Joiner) Begin(ctx context.Context) error {
 		if done, err := j.tryBegin(ctx, attempt); done || err != nil {
 			return err
 		}
+		if j.awaitsSurvivors() { // this wait is normal, and the bootstrap should follow it at once
+			backoff.Reset()
+			attempt = 0
+		}
 		select {
 		case acceptance := <-j.Acceptances:
 			acceptance.done <- j.accept(acceptance.reply)
@@ -182,6 +186,11 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 		level = hclog.Warn
 		return false, nil
 	}
+	early := j.awaitsSurvivors() // before the claim is read, so that none is missed
+	claimed := j.unlistedClaim(hellos)
+	if claimed != nil && !slices.ContainsFunc(hellos, discovery.Hello.TakesJoins) {
+		problem, level = claimed.describeWait(), hclog.Warn
+	}
 	for _, h := range hellos {
 		if !h.TakesJoins() {
 			continue
@@ -204,6 +213,9 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 	}
 	if j.Rejoin && len(hellos) < len(probes) {
 		return false, nil // an unresponsive node may hold the cluster's data
+	}
+	if early || claimed != nil {
+		return false, nil
 	}
 	return j.tryBootstrap(ctx, hellos)
 }
