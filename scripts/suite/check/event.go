@@ -53,6 +53,8 @@ type Subscriber struct {
 	Topic   string `json:"topic"`
 	Node    string `json:"node"`
 	Ordered bool   `json:"ordered"`
+	// Identity is the name by which floe knows the subscriber, if that is not Name. Several topics may share it.
+	Identity string `json:"identity,omitempty"`
 	// Halt is the longest time for which the subscriber delays a reply on purpose.
 	Halt time.Duration `json:"halt_ns,omitempty"`
 }
@@ -294,7 +296,7 @@ func (c *eventChecker) checkLosses() {
 			} else {
 				lost.unexplained++
 			}
-			verdict.addLoss(s.Start, []string{sub.Name, s.Node},
+			verdict.addLoss(s.Start, []string{cmp.Or(sub.Identity, sub.Name), s.Node},
 				"%s on %s never got event %s/%d of %s, cost %d, published %s through %s at %.1f s",
 				sub.Name, sub.Topic, s.Publisher, s.Seq, s.Topic, s.Cost, s.Mode, s.Node, time.Duration(s.Start).Seconds())
 		}

@@ -49,7 +49,7 @@ func (s *Server) Endpoint() proto.Endpoint {
 	return proto.Endpoint{Type: proto.EndpointTCP, Host: host, Port: int32(n), Timeout: proto.DefaultTimeout}
 }
 
-// Close stops the server and waits for its goroutines.
+// Close stops the server and waits for its goroutines. It may be called again.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true

@@ -10,7 +10,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// subscriber is an Ice object that records the events it receives.
+// subscriber records the events of one subscription. Several may share a server.
 type subscriber struct {
 	check.Subscriber
 	server *ice.Server
@@ -30,48 +30,83 @@ var kinds = []struct {
 	{"batch", proto.BatchOneway, false},
 }
 
-// subscribe creates two subscribers for each topic on each node's host: an ordered one and one of another kind.
+// subscribe starts two programs on each node's host, which subscribe to every topic: an ordered one and one of another
+// kind.
 func (e *Events) subscribe() error {
 	for i, n := range e.Nodes {
-		if err := e.subscribeOn(n, 1+i%(len(kinds)-1)); err != nil {
-			return fmt.Errorf("subscribe through %s: %w", n.Name, err)
-		}
-	}
-	return nil
-}
-
-func (e *Events) subscribeOn(n Node, other int) error {
-	conn, err := n.dialIce()
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	for _, topic := range eventTopics {
-		for _, kind := range []int{0, other} {
-			if err := e.add(conn, n, topic, kind); err != nil {
-				return err
+		for _, kind := range []int{0, 1 + i%(len(kinds)-1)} {
+			if err := e.subscribeOn(n, kind); err != nil {
+				return fmt.Errorf("subscribe through %s: %w", n.Name, err)
 			}
 		}
 	}
 	return nil
 }
 
-func (e *Events) add(conn *ice.Conn, n Node, topic string, kind int) error {
+// facetOf returns the facet by which a program knows the topic of an event. An ordered one has none on the first and the
+// last topic, and so the same proxy on both. No link leads to the first or from it to the last, so an event's origin
+// tells them apart.
+func facetOf(topic string, ordered bool) string {
+	if ordered && topic != eventTopics[1] {
+		return ""
+	}
+	return topic
+}
+
+// topicOf returns the topic through which a request came; see facetOf.
+func topicOf(r *proto.Request) string {
+	if r.Facet != "" {
+		return r.Facet
+	}
+	if text, _ := ice.ReadText(r.Encaps); parsePayload(text).Topic == eventTopics[0] { // arrived notes an unreadable one
+		return eventTopics[0]
+	}
+	return eventTopics[2]
+}
+
+// subscribeOn starts a program that has one identity and one port for all topics, as most Ice programs do.
+func (e *Events) subscribeOn(n Node, kind int) error {
 	k := kinds[kind]
-	s := &subscriber{Subscriber: check.Subscriber{Name: fmt.Sprintf("%s-%s-%s", n.Name, topic, k.name), Topic: topic,
-		Node: n.Name, Ordered: k.ordered}}
 	l, err := n.listen()
 	if err != nil {
 		return err
 	}
-	s.server = ice.Serve(l, func(r *proto.Request) { e.arrived(s, r) })
-	e.subscribers = append(e.subscribers, s)
-	proxy := proto.NewProxy(proto.Identity{Name: s.Name, Category: "suite"}, s.server.Endpoint())
-	proxy.Mode = k.mode
+	identity := proto.Identity{Name: n.Name + "-" + k.name, Category: "suite"}
+	byTopic := map[string]*subscriber{}
+	for _, topic := range eventTopics {
+		byTopic[topic] = &subscriber{Subscriber: check.Subscriber{Name: fmt.Sprintf("%s-%s-%s", n.Name, topic, k.name),
+			Identity: identity.Name, Topic: topic, Node: n.Name, Ordered: k.ordered}}
+	}
+	server := ice.Serve(l, func(r *proto.Request) {
+		if s := byTopic[topicOf(r)]; s != nil { // an event with an altered facet counts as lost
+			e.arrived(s, r)
+		}
+	})
+	for _, topic := range eventTopics {
+		byTopic[topic].server = server
+		e.subscribers = append(e.subscribers, byTopic[topic])
+	}
+
+	conn, err := n.dialIce()
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
 	qos := map[string]string{"retryCount": "-1"} // never drop the subscriber
 	if k.ordered {
 		qos["reliability"] = "ordered"
 	}
+	for _, topic := range eventTopics {
+		proxy := proto.NewProxy(identity, server.Endpoint())
+		proxy.Mode, proxy.Facet = k.mode, facetOf(topic, k.ordered)
+		if err := subscribeTo(conn, n, topic, qos, proxy); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func subscribeTo(conn *ice.Conn, n Node, topic string, qos map[string]string, proxy proto.Proxy) error {
 	t, err := conn.TopicProxy(n.Prefix+topic, Patience)
 	if err != nil {
 		return err

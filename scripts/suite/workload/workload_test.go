@@ -12,6 +12,7 @@ import (
 
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
+	"floe/scripts/suite/ice"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
 )
@@ -171,5 +172,22 @@ func TestLargePayloadIsCheckedToItsEnd(t *testing.T) {
 	}
 	if got := parsePayload(text[:len(text)-1]); got.Seq != 0 {
 		t.Errorf("a truncated payload reads back as %+v", got)
+	}
+}
+
+// The checks count deliveries by subscription, although a program's subscriptions share a port, and some a proxy.
+func TestEachDeliveryIsCountedForItsOwnTopic(t *testing.T) {
+	paths := []string{"ev-A>ev-A", "ev-B>ev-B", "ev-C>ev-C"}
+	for link := range EventLinks {
+		paths = append(paths, link)
+	}
+	for _, path := range paths {
+		origin, topic := check.SplitLink(path)
+		for _, ordered := range []bool{true, false} {
+			r := proto.Request{Facet: facetOf(topic, ordered), Encaps: ice.Text(payload(check.Publication{Topic: origin}))}
+			if got := topicOf(&r); got != topic {
+				t.Errorf("%s, ordered %t: counted for %s", path, ordered, got)
+			}
+		}
 	}
 }
