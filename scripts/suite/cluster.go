@@ -49,7 +49,7 @@ func clusterUp(binary string, args []string) error {
 		}
 		count = n
 	}
-	c := lab.Config{Nodes: count, Binary: binary, Stay: true, Disks: true, Clocks: true}
+	c := lab.Config{Nodes: count, Binary: binary, Stay: true, Disks: true, Clocks: true, BootstrapExpect: founders}
 	l, err := lab.Create(c)
 	if err != nil { // a container may lack loop devices or permission to mount
 		fmt.Printf("no per-node disks, so the faults power, diskfull and diskhang are unavailable: %v\n", err)

@@ -102,6 +102,9 @@ func createLab(o options) (*lab.Lab, error) {
 		FarBinary: userPath(o.FarBinary), Replicas: o.Workload.has(paths), NamedHost: o.Workload.has(paths)}
 	hasZombie := slices.ContainsFunc(o.schedule(), func(s schedule.Step) bool { return s.Kind == schedule.Zombie })
 	c.Advertise = !hasZombie && !c.Replicas && !o.Workload.operated()
+	if !c.Replicas {
+		c.BootstrapExpect = founders
+	}
 	if o.hasSpare() {
 		c.Nodes++ // the spare node that joins and leaves
 	}

@@ -75,11 +75,14 @@ func (r *run) denyByDefault(ctx context.Context) error {
 	return nil
 }
 
+// founders is the --bootstrap-expect of the production guide. Further nodes join later, and have the flag too.
+const founders = 3
+
 // startNodes starts the first nodes of one of a lab's clusters and waits until they are all ready members.
 func startNodes(ctx context.Context, l *lab.Lab, nodes []workload.Node) error {
 	site := l.Site(nodes[0].Name != l.Nodes[0].Name)[:len(nodes)]
 	for i, n := range site {
-		if i > 0 && !n.Running() {
+		if i >= n.Founders() && !n.Running() {
 			err := pollWhileRunning(ctx, site[:i], "a join token", func() error { return l.Invite(ctx, n) })
 			if err != nil {
 				return err

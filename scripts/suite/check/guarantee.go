@@ -23,6 +23,7 @@ const (
 	CorruptionDetected ID = "corruption-detected"
 	OutdatedData       ID = "outdated-data"
 	LateCopy           ID = "late-copy"
+	NoSecondCluster    ID = "no-second-cluster"
 	Recovery           ID = "recovery"
 	MinorityFault      ID = "minority-fault"
 	WithoutQuorum      ID = "without-quorum"
@@ -144,6 +145,8 @@ var Guarantees = []Guarantee{
 		"A node that starts on replaced data, or on an older copy while the others run, exits"},
 	{LateCopy, Consistency, "the fault late",
 		"A copy of a change that arrives after its retry has no effect"},
+	{NoSecondCluster, Consistency, "the fault unmount",
+		"A voter that has lost its data starts no second cluster"},
 	{Recovery, Availability, anyChanges,
 		"Every node accepts changes again once the faults are over"},
 	{MinorityFault, Availability, anyChanges,

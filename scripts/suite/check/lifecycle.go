@@ -28,6 +28,7 @@ var sequenceGuarantees = map[string]ID{
 	"turnover": StaleVoter,
 	"rejoin":   RemovedRejoins,
 	"late":     LateCopy,
+	"unmount":  NoSecondCluster,
 }
 
 // Sequences checks that the cluster met every expectation that the faults of one kind recorded.

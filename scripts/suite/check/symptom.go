@@ -54,6 +54,7 @@ var testedBy = map[ID]func(Fault) bool{
 	EventsDuringFaults: anyFault,
 	EventsWithinNode:   func(f Fault) bool { return f.has(KeepsServing) },
 	LateCopy:           ofKind("late"),
+	NoSecondCluster:    ofKind("unmount"),
 	StaleVoter:         ofKind("turnover"),
 	RemovedRejoins:     ofKind("rejoin"),
 	HealthyWay:         anyFault,

@@ -69,6 +69,8 @@ type Lab struct {
 	TLS bool `json:"tls,omitempty"`
 	// Advertise is as in [Config].
 	Advertise bool `json:"advertise,omitempty"`
+	// BootstrapExpect is as in [Config].
+	BootstrapExpect int `json:"bootstrap_expect,omitempty"`
 	// Cuts holds the directions in which packets are dropped, by fault name.
 	Cuts map[string][]Cut `json:"cuts,omitempty"`
 	// Lines holds the degraded network paths, by fault name. Wire is the process that emulates them.
@@ -133,6 +135,9 @@ type Config struct {
 	// Advertise makes every second node bind all addresses and advertise its own, as a pod does, until it moves. It
 	// takes effect only with namespaces, and excludes StartSuccessor.
 	Advertise bool
+	// BootstrapExpect, unless 0, is how many nodes form a cluster together. As in the production guide, every voter then
+	// has that flag and a join list at every start. It excludes Replicas, and does not apply to a smaller cluster.
+	BootstrapExpect int
 	// Loopback makes a lab without namespaces, even for root.
 	Loopback bool
 	// Stay makes the lab persistent: it outlives this process.
@@ -149,7 +154,7 @@ func Create(c Config) (*Lab, error) {
 	root := os.Geteuid() == 0 && !c.Loopback
 	l := &Lab{Namespaces: root, Disks: root && c.Disks, Clocks: root && c.Clocks && ClocksSupported(), Flags: c.Flags,
 		NATS: c.NATS, TLS: c.TLS, Replicas: c.Replicas, NamedHost: c.NamedHost, Advertise: root && c.Advertise,
-		Cuts: map[string][]Cut{}}
+		BootstrapExpect: c.BootstrapExpect, Cuts: map[string][]Cut{}}
 	if !c.Stay {
 		l.Owner = self()
 	}

@@ -233,6 +233,19 @@ func (l *Lab) Leader(ctx context.Context) (leader string) {
 	return leader
 }
 
+// ClusterID returns the id of the node's cluster, or "" if it is in none.
+func (n *Node) ClusterID(ctx context.Context) (string, error) {
+	out, err := n.floe(ctx, "status", "--json", "--addr", n.HTTP())
+	if err != nil {
+		return "", err
+	}
+	var status struct {
+		ID string `json:"cluster_id"`
+	}
+	err = json.Unmarshal([]byte(out), &status)
+	return status.ID, err
+}
+
 // commandTimeout limits one floe command. It is longer than floe's own timeout.
 const commandTimeout = 8 * time.Second
 

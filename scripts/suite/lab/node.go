@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -117,58 +116,6 @@ func (n *Node) Data() string {
 		return filepath.Join(n.disk(), "data"+n.suffix)
 	}
 	return filepath.Join(n.lab.dir, n.Name+n.suffix)
-}
-
-// arguments returns the arguments of floe start. The first node bootstraps the cluster and the others join it. Restarts
-// rely on the data directory and on the other nodes' current peer addresses.
-func (n *Node) arguments() []string {
-	data, join := n.Data(), n.next.join
-	switch {
-	case n.Empty:
-		data, join = n.emptyData(), []string{fmt.Sprintf("%s:%d", n.Host, PeerPort+1)}
-	case join == nil && (n != n.lab.Site(n.Far)[0] || n.Replaced || n.Moves > 0):
-		join = n.lab.others(n, (*Node).Peer)
-	}
-	args := append([]string{"start", "--data", data, "--id", n.Name}, n.addressFlags()...)
-	if n.lab.Namespaces { // floe needs these flags to listen on a non-loopback address
-		args = append(args, "--allow-from", n.lab.Network())
-		if !n.lab.TLS {
-			args = append(args, "--insecure=peer,http")
-		}
-	}
-	if n.lab.TLS {
-		args = slices.Concat(args, n.tlsFlags(n.Name), n.lab.tokenFlags(n),
-			[]string{"--gossip-key-file", n.secret("gossip.key")})
-		if other := n.lab.Site(!n.Far); len(other) > 0 {
-			args = append(args, "--clusters-ca", other[0].Admin().CA)
-		}
-	}
-	if n.Far {
-		args = append(args, "--ice", n.Ice())
-	}
-	if n.Rejoin {
-		args = append(args, "--rejoin")
-	}
-	if n.lab.NATS {
-		args = append(args, "--nats", fmt.Sprintf(":%d", NATSPort))
-	}
-	if n.NonVoter {
-		args = append(args, "--non-voter")
-	}
-	if n.lab.Replicas { // their configuration lists the others
-		args = append(args, n.replicaFlags()...)
-	} else if len(join) > 0 {
-		args = append(args, "--join", strings.Join(join, ","))
-	}
-	return append(append(args, n.lab.Flags...), n.next.flags...)
-}
-
-// addressFlags returns the flags that say where the node listens, and where the others reach it.
-func (n *Node) addressFlags() []string {
-	if n.lab.Advertise && n.Number%2 == 0 && n.Moves == 0 {
-		return []string{"--bind", "0.0.0.0", "--advertise", n.Host}
-	}
-	return []string{"--bind", n.Host, "--peer", n.Peer()}
 }
 
 // Start starts the node unless it is running. It does not wait until the node serves.
@@ -320,51 +267,4 @@ func (n *Node) send(s syscall.Signal) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.Process.signal(s)
-}
-
-// startup holds the join addresses and flags that apply only to a node's next start.
-type startup struct{ join, flags []string }
-
-func (n *Node) prepare(s startup) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.next = s
-}
-
-// StartWith starts a stopped node with additional flags, which apply to this start only.
-func (n *Node) StartWith(flags ...string) error {
-	n.prepare(startup{flags: flags})
-	return n.Start()
-}
-
-// StartJoining is like StartWith, and names all other nodes in --join even for the node that formed the cluster.
-func (n *Node) StartJoining(flags ...string) error {
-	n.prepare(startup{n.lab.others(n, (*Node).Peer), flags})
-	return n.Start()
-}
-
-// Bootstrap starts the node as one of the lab's first nodes, which form a cluster together.
-func (n *Node) Bootstrap(voters int) error {
-	s := startup{flags: []string{"--bootstrap-expect", strconv.Itoa(voters)}}
-	for _, o := range n.lab.Nodes[:voters] {
-		s.join = append(s.join, o.Peer())
-	}
-	n.prepare(s)
-	return n.Start()
-}
-
-// JoinSilent prepares the node's next start: it sets a stop timeout, and puts three addresses that drop all packets at
-// the front of the join list.
-func (n *Node) JoinSilent(stopTimeout time.Duration) error {
-	if !n.lab.Namespaces {
-		return ErrNoNetwork
-	}
-	var join, steps []string
-	for i := 251; i <= 253; i++ {
-		join = append(join, fmt.Sprintf("%s:%d", n.lab.host(i), PeerPort))
-		// Without a neighbour entry ARP would fail, and the kernel would report that.
-		steps = append(steps, "neigh replace "+n.lab.host(i)+" lladdr 02:00:00:00:00:01 dev eth0 nud permanent")
-	}
-	n.prepare(startup{append(join, n.lab.others(n, (*Node).Peer)...), []string{"--stop-timeout", stopTimeout.String()}})
-	return ipAll(steps, "-n", n.lab.namespace(n.Name))
 }

@@ -398,6 +398,14 @@ var table = append([]Fault{
 		draw: func(d dice) step { return step{Victims: []int{schedule.Follower}, Length: 12 * sec} },
 		play: (*sequence).deliverLate,
 	},
+	{
+		Kind: schedule.Unmount, Needs: Root, Mode: Sequence,
+		Verbs: []Verb{{Name: "unmount", Nodes: voter, Timed: true, Length: 10 * sec,
+			Help: "start a majority with NODE on empty directories; their --join lists the survivors, or not",
+			args: []arg{switchArg("listed", "unlisted", true, func(s *step) *bool { return &s.Unlisted })}}},
+		draw: func(d dice) step { return step{Victims: d.Voter(), Length: 10 * sec, Unlisted: d.Chance(50)} },
+		play: (*sequence).unmountMajority,
+	},
 }, procedures...)
 
 // effect injects or undoes a step.

@@ -48,6 +48,8 @@ type Lab interface {
 	// The remaining methods are described at [lab.Node].
 	StartWith(node string, flags ...string) error
 	StartJoining(node string, flags ...string) error
+	StartListing(node string, listed []string) error
+	ClusterID(ctx context.Context, node string) (string, error)
 	SetEmpty(node string, empty bool) error
 	Invite(ctx context.Context, node string) error
 	Set(ctx context.Context, node, name, value string) error
@@ -173,6 +175,18 @@ func (l nodes) StartWith(node string, flags ...string) error {
 
 func (l nodes) StartJoining(node string, flags ...string) error {
 	return l.on(node, func(n *lab.Node) error { return n.StartJoining(flags...) })
+}
+
+func (l nodes) StartListing(node string, listed []string) error {
+	return l.on(node, func(n *lab.Node) error { return n.StartListing(listed) })
+}
+
+func (l nodes) ClusterID(ctx context.Context, node string) (string, error) {
+	n, err := l.Node(node)
+	if err != nil {
+		return "", err
+	}
+	return n.ClusterID(ctx)
 }
 
 func (l nodes) SetEmpty(node string, empty bool) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/scripts/floetest/virtual"
+	"floe/scripts/suite/check"
+	"floe/scripts/suite/history"
 	"floe/scripts/suite/lab"
 	"floe/scripts/suite/nemesis"
 	"floe/scripts/suite/schedule"
@@ -132,6 +135,47 @@ func (r *recorder) Bury(_ context.Context, node string, _ int) (func(context.Con
 
 func (r *recorder) StartJoining(node string, flags ...string) error {
 	return r.StartWith(node, append(flags, "--join")...)
+}
+
+func (r *recorder) StartListing(node string, listed []string) error {
+	return r.StartWith(node, "--join", strings.Join(listed, ","))
+}
+
+func (r *recorder) ClusterID(context.Context, string) (string, error) { return "first", nil }
+
+// splitLab is a lab in which n1 and n3 have formed another cluster.
+type splitLab struct{ *recorder }
+
+func (splitLab) ClusterID(_ context.Context, node string) (string, error) {
+	return map[string]string{"n1": "second", "n2": "first", "n3": "second"}[node], nil
+}
+
+func TestUnmountNamesASecondCluster(t *testing.T) {
+	for _, split := range []bool{false, true} {
+		virtual.Test(t, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "history.jsonl")
+			log, err := history.Create(path, time.Now())
+			if err != nil {
+				t.Fatal(err)
+			}
+			r := &recorder{start: time.Now()}
+			n := nemesis.Nemesis{Lab: r, Clients: r, Log: log, Leader: func() string { return "n2" }}
+			if split {
+				n.Lab = splitLab{r}
+			}
+			_, err = n.Play(t.Context(), []schedule.Step{{Number: 1, Kind: schedule.Unmount, Victims: []int{3}}}, nil, 0)
+			err = errors.Join(err, log.Close())
+			ops, _, readErr := history.Read(path)
+			if err := errors.Join(err, readErr); err != nil {
+				t.Fatal(err)
+			}
+			v := check.Sequences(ops, string(schedule.Unmount))
+			named := strings.Contains(fmt.Sprint(v.Violations), "there is a second cluster: n1, n3 formed second")
+			if v.IsKept() == split || named != split {
+				t.Errorf("second cluster %t: verdict %+v", split, v)
+			}
+		})
+	}
 }
 
 func (r *recorder) Recreate(follower, _ string, cut func()) (func(context.Context) error, error) {

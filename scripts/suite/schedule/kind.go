@@ -39,6 +39,7 @@ const (
 	Turnover  Kind = "turnover"
 	Rejoin    Kind = "rejoin"
 	Late      Kind = "late"
+	Unmount   Kind = "unmount"
 )
 
 // The names of the procedures.

@@ -42,6 +42,8 @@ type Step struct {
 	Copy bool `json:"copy,omitempty"`
 	// Leaderless makes a zombie resume while a majority of the voters is down.
 	Leaderless bool `json:"leaderless,omitempty"`
+	// Unlisted leaves the survivors of an unmount step out of the join lists of the empty nodes.
+	Unlisted bool `json:"unlisted,omitempty"`
 	// Timing is the victim's --timing in a mixed step.
 	Timing string `json:"timing,omitempty"`
 	// Variant is the way in which a procedure is carried out.
