@@ -118,7 +118,7 @@ func (g *gate) admits(listener, what string, ranges []netip.Prefix, at, from net
 	}
 	g.count(listener)
 	if listener == "ssl" || listener == "wss" {
-		g.secure.forAddress(ip)
+		g.secure.forAddress(ip, "ice-"+listener, ranges)
 	}
 	if withheld, ok := g.logged.May(listener, ip, time.Now()); ok {
 		g.log.Warn(what+" refused by --allow-from", "listener", at, "peer", from, "suppressed", withheld)

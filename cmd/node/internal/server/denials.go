@@ -3,7 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
-	"sync/atomic"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,13 +20,7 @@ type denials struct {
 	counts *prometheus.CounterVec
 	logged seldom.Lines[string] // by principal, so that one client cannot hide the denials of another
 
-	lastReader atomic.Pointer[refusedReader]
-}
-
-// refusedReader is an Ice client that has published with a certificate of the role read.
-type refusedReader struct {
-	who string
-	at  time.Time
+	readers refusedClients // have published over Ice with a certificate of the role read
 }
 
 func newDenials(audit hclog.Logger) *denials {
@@ -49,7 +43,7 @@ func (d *denials) of(protocol string) func(peer string, denial error) {
 		}
 		counts[denial.Action].Inc()
 		if denial.Action == access.Publish && denial.Role() == string(fsm.RoleRead) {
-			d.lastReader.Store(&refusedReader{denial.Who, time.Now()})
+			d.readers.add(strconv.Quote(denial.Who), "issue new ones with floe cert client --role publish")
 		}
 		const message = "denied by a grant"
 		if withheld, ok := d.logged.May(message, protocol+" "+denial.Who, time.Now()); ok {
@@ -59,15 +53,12 @@ func (d *denials) of(protocol string) func(peer string, denial error) {
 	}
 }
 
-// problems names a publisher with the role read, which is the default of certificates. Neither a oneway publisher nor a
+// problems names the publishers with the role read, which is the default of certificates. Neither a oneway publisher nor a
 // linked IceStorm reports the denial.
 func (d *denials) problems() []string {
-	last := d.lastReader.Load()
-	if last == nil || time.Since(last.at) >= lossReport {
-		return nil
-	}
-	return []string{fmt.Sprintf("refused Ice events of %q, whose certificate has the role read; "+
-		"issue one with floe cert client --role publish", last.who)}
+	return d.readers.lines(func(who []string, remedy string) string {
+		return fmt.Sprintf("refused Ice events of the %s with the role read; %s", nameSome("certificate", who), remedy)
+	})
 }
 
 func unclaimedReplies(count func() uint64) prometheus.Collector {

@@ -103,7 +103,7 @@ func TestTLSListenersNeedAPublishedTLSEndpoint(t *testing.T) {
 	}
 }
 
-func TestStatusNamesAPublisherWithTheRoleRead(t *testing.T) {
+func TestStatusNamesThePublishersWithTheRoleRead(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		d := newDenials(hclog.NewNullLogger())
 		report := d.of("ice")
@@ -116,9 +116,10 @@ func TestStatusNamesAPublisherWithTheRoleRead(t *testing.T) {
 			t.Errorf("after other denials: %q", got)
 		}
 		report("p", reader.Check(access.Publish, "secret"))
+		report("p", (*access.Permissions)(nil).WithinRole("cert:busy", "read", false).Check(access.Publish, "secret"))
 		time.Sleep(lossReport - time.Second)
 		got := fmt.Sprint(d.problems())
-		if !strings.Contains(got, `"cert:r"`) || !strings.Contains(got, "--role publish") || strings.Contains(got, "secret") {
+		if !strings.Contains(got, `"cert:busy", "cert:r"`) || !strings.Contains(got, "--role publish") || strings.Contains(got, "secret") {
 			t.Errorf("got %s", got)
 		}
 		time.Sleep(time.Second)
@@ -128,7 +129,7 @@ func TestStatusNamesAPublisherWithTheRoleRead(t *testing.T) {
 	})
 }
 
-func TestStatusNamesTheLastRefusedTLSClient(t *testing.T) {
+func TestStatusNamesTheRefusedTLSClients(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, site := newGate(hclog.NewNullLogger()), tlsNode().AllowFrom
 		from := netAddress("10.9.9.9:1")
@@ -142,12 +143,16 @@ func TestStatusNamesTheLastRefusedTLSClient(t *testing.T) {
 		g.admits("ssl", "connection", site, from, netAddress("10.0.0.7:1"))
 		want("")
 		g.admits("wss", "connection", site, from, from)
-		want("from 10.9.9.9: add it to --allow-from")
+		want("host 10.9.9.9: admit your own with ice-wss=10.0.0.0/24,ADDRESS in --allow-from")
+		g.admits("wss", "connection", site, from, netAddress("10.9.9.8:1"))
+		want("hosts 10.9.9.8, 10.9.9.9: admit")
 		g.secure.forCertificate(ipOf(from), fmt.Errorf("%w: the remedy", certs.ErrNoCertificate))
 		want("no certificate: the remedy")
 		g.secure.forCertificate(ipOf(from), &tls.CertificateVerificationError{Err: errors.New("text of the client")})
 		time.Sleep(lossReport - time.Second)
-		want("from the trusted CAs")
+		want("one from --ice-tls-ca")
+		want("no certificate: the remedy")
+		want("hosts 10.9.9.8, 10.9.9.9: admit")
 		time.Sleep(time.Second)
 		want("")
 	})

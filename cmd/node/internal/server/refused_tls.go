@@ -4,41 +4,39 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"sync/atomic"
-	"time"
+	"strings"
 
 	"floe/transport/certs"
 )
 
-// refusedTLS remembers the last client that an ssl or wss listener has refused. A linked IceStorm drops its events without
+// refusedTLS remembers the clients that the ssl and wss listeners have refused. A linked IceStorm drops its events without
 // an error then. A port scanner looks the same, so this is only a warning.
 type refusedTLS struct {
-	last atomic.Pointer[tlsRefusal]
-}
-
-type tlsRefusal struct {
-	from netip.Addr
-	why  string
-	at   time.Time
+	hosts refusedClients
 }
 
 // forCertificate implements the Ice server's Config.BadCertificate.
 func (r *refusedTLS) forCertificate(from netip.Addr, err error) {
-	why := "its certificate, with its chain, is no valid client certificate from the trusted CAs; the log has the reason"
+	why := "the client's certificate is not valid, and the log has the reason; " +
+		"give it one from --ice-tls-ca or IceSSL.CAs, with its chain"
 	if errors.Is(err, certs.ErrNoCertificate) {
 		why = err.Error()
 	}
-	r.last.Store(&tlsRefusal{from, why, time.Now()})
+	r.hosts.add(from.String(), why)
 }
 
-func (r *refusedTLS) forAddress(from netip.Addr) {
-	r.last.Store(&tlsRefusal{from, "add it to --allow-from or Floe.AllowFrom, if it is one of yours", time.Now()})
+// forAddress records a client outside the ranges of a listener. The remedy repeats them, because a listener's own list
+// replaces the common one.
+func (r *refusedTLS) forAddress(from netip.Addr, listener string, ranges []netip.Prefix) {
+	var list strings.Builder
+	for _, p := range ranges {
+		list.WriteString(p.String() + ",")
+	}
+	r.hosts.add(from.String(), fmt.Sprintf("admit your own with %s=%sADDRESS in --allow-from or Floe.AllowFrom", listener, &list))
 }
 
 func (r *refusedTLS) warnings() []string {
-	last := r.last.Load()
-	if last == nil || time.Since(last.at) >= lossReport {
-		return nil
-	}
-	return []string{fmt.Sprintf("refused an Ice connection over TLS from %s: %s", last.from, last.why)}
+	return r.hosts.lines(func(hosts []string, why string) string {
+		return fmt.Sprintf("refused Ice connections over TLS from the %s: %s", nameSome("host", hosts), why)
+	})
 }
