@@ -3,6 +3,7 @@ package delivery
 import (
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 
 	"al.essio.dev/pkg/shellescape"
@@ -18,8 +19,23 @@ func linkAdvice(from string, l *topics.Link, cause error) string {
 		return "; check that server's state (`server state` in icegridadmin), and that its icegridnode runs"
 	case errors.Is(cause, icelink.ErrOnlyLoopback):
 		return "; " + icelink.LoopbackRemedy
+	case isTLSAlert(cause) && l != nil && icelink.Is(l.Remote):
+		return trustAdvice(from, l)
 	}
 	return moveAdvice(from, l)
+}
+
+// isTLSAlert reports whether the other side has ended a TLS handshake, as it does for a certificate that it does not trust.
+func isTLSAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error" // the type of a received alert is not exported
+}
+
+// trustAdvice returns the clause for a link to another Ice server that refuses this node's handshake.
+func trustAdvice(from string, l *topics.Link) string {
+	to := "NAME/" + topics.TopicName(l.Remote.Identity)
+	return "; let that server trust this node's certificate, or if it is a floe cluster, run `floe clusters add NAME HOST:7400` and " +
+		"`floe link --replace -- " + shellescape.Quote(from) + " " + shellescape.Quote(to) + "`, which keeps the backlog"
 }
 
 // moveAdvice returns the clause that tells how to give a link to another Ice server a new address. It is "" for other

@@ -1,8 +1,10 @@
 package delivery
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +53,21 @@ func TestEventInFlightAtAMoveIsNotBlamedOnARemoval(t *testing.T) {
 			t.Errorf("discards = %+v, want one event of a moved link", got)
 		}
 	})
+}
+
+func TestIceLinkWithARefusedCertificateNamesItsConversion(t *testing.T) {
+	alert := fmt.Errorf("getLinkProxy: %w", &net.OpError{Op: "remote error", Err: tls.AlertError(42)})
+	link := &topics.Link{Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.x y", Category: "west"}}}
+	if got := linkAdvice("a", link, alert); !strings.Contains(got, "`floe link --replace -- a 'NAME/x y'`") {
+		t.Errorf("after an alert: %q", got)
+	}
+	if got := linkAdvice("a", link, &net.OpError{Op: "dial", Err: errors.New("refused")}); !strings.Contains(got, "has moved") {
+		t.Errorf("after a failed dial: %q", got)
+	}
+	link.Remote.Cluster = "id"
+	if got := linkAdvice("a", link, alert); got != "" {
+		t.Errorf("for a registered cluster: %q", got)
+	}
 }
 
 func TestIceLinkThatIsDownNamesTheCommandThatMovesIt(t *testing.T) {
