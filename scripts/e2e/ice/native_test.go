@@ -61,26 +61,22 @@ func TestHTTPSubscriberFailsOverWhenItsNodeIsKilled(t *testing.T) {
 	c := harness.StartThreeNodes(t)
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	n3.Must("create", "A")
-	native := make(chan floetest.Output, 1)
-	go func() {
-		o, err := floetest.RunFloe("", "sub", "A", "--count", "2", "--timeout", "1m", "--addr", n1.HTTP()+","+n2.HTTP())
-		if err != nil {
-			o.Stderr += err.Error()
-		}
-		native <- o
-	}()
-	one := func(v float64) bool { return v == 1 }
-	harness.WaitMetric(t, n1, one, "floe_native_subscribers")
+	sub := peers.Server(t, floetest.Binary(), "sub", "A", "--count", "2", "--timeout", "1m", "--addr", n1.HTTP()+","+n2.HTTP())
+	harness.WaitMetricEqual(t, n1, 1, "floe_native_subscribers")
 	n1.Must("pub", "A", "before")
-	harness.WaitMetric(t, n1, one, "floe_events_delivered_total", `face="native"`)
+	// The node's metrics would not do: it counts an event as delivered before it writes the event.
+	sub.WaitFor("the first event", func(lines []string) bool { return len(lines) > 0 })
+
 	n1.Kill()
-	harness.WaitMetric(t, n2, one, "floe_native_subscribers")
+	harness.WaitMetricEqual(t, n2, 1, "floe_native_subscribers")
 	n2.Must("pub", "A", "after")
-	o := <-native
-	if want := "A\tmessage\t0\t\tbefore\nA\tmessage\t0\t\tafter\n"; o.Exit != 0 || o.Stdout != want {
-		t.Fatalf("got %v, want %q", o, want)
+
+	exit := sub.Wait()
+	if want := []string{"A\tmessage\t0\t\tbefore", "A\tmessage\t0\t\tafter"}; exit != 0 || !slices.Equal(sub.Lines(), want) {
+		t.Fatalf("exit %d with %q, want %q; stderr: %s", exit, sub.Lines(), want, sub.Stderr())
 	}
-	if want := "events may be missing: the event stream from " + n1.HTTP() + " ended"; !strings.Contains(o.Stderr, want) || !strings.Contains(o.Stderr, "resumed on "+n2.HTTP()) {
-		t.Errorf("stderr %q, want %q and the next node's address", o.Stderr, want)
+	stderr := sub.Stderr()
+	if want := "events may be missing: the event stream from " + n1.HTTP() + " ended"; !strings.Contains(stderr, want) || !strings.Contains(stderr, "resumed on "+n2.HTTP()) {
+		t.Errorf("stderr %q, want %q and the next node's address", stderr, want)
 	}
 }
