@@ -2,11 +2,13 @@ package memnet
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -65,6 +67,31 @@ func (*kernel) Listen(network, address string) (net.Listener, error) {
 func Listen(t testing.TB) net.Listener {
 	t.Helper()
 	return ListenAt(t, "127.0.0.1:0")
+}
+
+// RefusingAddress returns a loopback address of the test's network that refuses connections until the test ends.
+func RefusingAddress(t testing.TB) string {
+	t.Helper()
+	if Active(t) {
+		l := Listen(t)
+		defer l.Close()
+		return l.Addr().String()
+	}
+
+	// A socket that is bound and does not listen refuses connections, and keeps other processes off its port.
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Close(fd) })
+	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+		t.Fatal(err)
+	}
+	bound, err := syscall.Getsockname(fd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf("127.0.0.1:%d", bound.(*syscall.SockaddrInet4).Port)
 }
 
 // Dial connects to an address of the test's network. The connection is closed when the test ends.

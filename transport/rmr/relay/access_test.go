@@ -130,7 +130,7 @@ func TestRepliesBypassAccessRules(t *testing.T) {
 	n := start(t, relay.Config{Access: access(t, "10=127.0.0.1; *=none")})
 	n.load(t, "mse | 10 | -1 | "+l.Addr().String(), "mse | 11 | -1 | "+l.Addr().String())
 	listening, _ := app(t)
-	for name, caller := range map[string]*rmr.App{"reachable": listening, "unreachable source": appOn(t, rmr.Config{Source: freePort(t)})} {
+	for name, caller := range map[string]*rmr.App{"reachable": listening, "unreachable source": appOn(t, rmr.Config{Source: memnet.RefusingAddress(t)})} {
 		if r, err := caller.Call(within(t), n.rmr, text(10, "?")); err != nil || r.Type != 11 {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}

@@ -38,7 +38,7 @@ func TestDeadMemberIsSkipped(t *testing.T) { memnet.Test(t, testDeadMemberIsSkip
 func testDeadMemberIsSkipped(t *testing.T) {
 	a, toA := app(t)
 	b, toB := app(t)
-	dead := freePort(t)
+	dead := memnet.RefusingAddress(t)
 	n := start(t, quick())
 	n.load(t, "mse | 1 | -1 | "+toA+","+toB+","+dead)
 	sender := newClient("s:1")
@@ -73,7 +73,7 @@ func TestProblemClearsAfterLossStops(t *testing.T) { memnet.Test(t, testProblemC
 
 func testProblemClearsAfterLossStops(t *testing.T) {
 	lose := func(idle time.Duration) (*node, string) {
-		cfg, dead := quick(), freePort(t)
+		cfg, dead := quick(), memnet.RefusingAddress(t)
 		cfg.IdleTimeout = idle
 		n := start(t, cfg)
 		n.load(t, "mse | 1 | -1 | "+dead)
@@ -127,7 +127,7 @@ func TestMessagesWaitForReconnect(t *testing.T) {
 }
 
 func testMessagesWaitForReconnect(t *testing.T) {
-	to := freePort(t)
+	to := memnet.RefusingAddress(t)
 	cfg := quick()
 	cfg.Backoff, cfg.MaxBackoff = 300*time.Millisecond, 300*time.Millisecond
 	n := start(t, cfg)
@@ -281,7 +281,7 @@ func testPartlyWrittenFrameIsResent(t *testing.T) {
 func TestLargeMessages(t *testing.T) {
 	to, toTo := app(t)
 	n := start(t, relay.Config{QueueBytes: 1 << 20})
-	n.load(t, "mse | 1 | -1 | "+toTo, "mse | 2 | -1 | "+freePort(t))
+	n.load(t, "mse | 1 | -1 | "+toTo, "mse | 2 | -1 | "+memnet.RefusingAddress(t))
 	sender := newClient("s:1")
 	send(t, sender, n.rmr, text(2, "into the void"))
 	for _, size := range []int{64 << 10, 1 << 20, 8 << 20} {
@@ -395,7 +395,7 @@ func testEndpointThatClosesAtOnceIsSkipped(t *testing.T) {
 	if why := n.PassedOver(l.Addr().String()); why != "it can't be reached" {
 		t.Errorf("PassedOver() = %q, want it to be unreachable", why)
 	}
-	if why := n.PassedOver(freePort(t)); why != "" {
+	if why := n.PassedOver(memnet.RefusingAddress(t)); why != "" {
 		t.Errorf("PassedOver(unused endpoint) = %q, want no reason", why)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"net"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -185,30 +184,6 @@ func appOn(t testing.TB, cfg rmr.Config) *rmr.App {
 	a := rmr.New(cfg)
 	t.Cleanup(a.Close)
 	return a
-}
-
-// freePort returns an address that refuses connections.
-func freePort(t testing.TB) string {
-	t.Helper()
-	if memnet.Active(t) {
-		l := listen(t)
-		defer l.Close()
-		return l.Addr().String()
-	}
-	// A socket that is bound and does not listen refuses connections, and keeps other processes off its port.
-	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = syscall.Close(fd) })
-	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
-		t.Fatal(err)
-	}
-	bound, err := syscall.Getsockname(fd)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprintf("127.0.0.1:%d", bound.(*syscall.SockaddrInet4).Port)
 }
 
 func within(t testing.TB) context.Context {

@@ -26,7 +26,7 @@ func TestCallsThroughTheRelay(t *testing.T) {
 	for name, caller := range map[string]*rmr.App{
 		"reachable":          listening,
 		"no source":          appOn(t, rmr.Config{}),
-		"unreachable source": appOn(t, rmr.Config{Source: freePort(t)}),
+		"unreachable source": appOn(t, rmr.Config{Source: memnet.RefusingAddress(t)}),
 	} {
 		for i := range 20 {
 			r, err := caller.Call(within(t), n.rmr, text(10, fmt.Sprint(i)))
@@ -163,7 +163,7 @@ func TestHealthCheck(t *testing.T) {
 	for name, caller := range map[string]*rmr.App{
 		"reachable":          listening,
 		"no source":          appOn(t, rmr.Config{}),
-		"unreachable source": appOn(t, rmr.Config{Source: freePort(t)}),
+		"unreachable source": appOn(t, rmr.Config{Source: memnet.RefusingAddress(t)}),
 	} {
 		for _, to := range []string{n.rmr, n.rmrTopics} {
 			r, err := caller.Call(within(t), to, text(100, "well?"))

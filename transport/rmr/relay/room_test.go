@@ -90,7 +90,7 @@ func TestLinkLosesNothingToEndpointsThatRead(t *testing.T) {
 			a, b := readEvery(t, time.Millisecond), readEvery(t, 5*time.Millisecond)
 			withdrawn := readEvery(t, 0).address
 			n := start(t, relay.Config{})
-			addresses := strings.NewReplacer("DEAD", freePort(t), "WITHDRAWN", withdrawn, "A", a.address, "B", b.address)
+			addresses := strings.NewReplacer("DEAD", memnet.RefusingAddress(t), "WITHDRAWN", withdrawn, "A", a.address, "B", b.address)
 			n.load(t, "mse | 1000 | -1 | "+addresses.Replace(route))
 			n.group.apply(fsm.SetProbed{Dead: []string{withdrawn}})
 			n.current(t)
@@ -189,7 +189,7 @@ func TestLinkWaitsForNoFrozenOrUnreachableEndpoint(t *testing.T) {
 			t.Errorf("problem %q, want the loss at the frozen endpoint", got)
 		}
 
-		n.load(t, "mse | 1000 | -1 | "+freePort(t))
+		n.load(t, "mse | 1000 | -1 | "+memnet.RefusingAddress(t))
 		if took := n.sendAsLink(t, burst, ""); took > 0 {
 			t.Errorf("an unreachable endpoint held the link up for %v", took)
 		}

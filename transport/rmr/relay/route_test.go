@@ -319,7 +319,7 @@ func TestLostMessagesAreLogged(t *testing.T) { memnet.Test(t, testLostMessagesAr
 func testLostMessagesAreLogged(t *testing.T) {
 	log := &syncbuf.Buffer{}
 	n := start(t, relay.Config{Backoff: time.Millisecond, Log: hclog.New(&hclog.LoggerOptions{Output: log})})
-	dead := freePort(t)
+	dead := memnet.RefusingAddress(t)
 	n.load(t, "mse | 4 | -1 | %meid", "mse | 5 | -1 | topic:gone", "mse | 6 | -1 | "+dead)
 	nc := dialFrom(t, "127.0.0.2", n.rmr)
 	for range 3 {

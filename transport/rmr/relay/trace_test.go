@@ -102,7 +102,7 @@ func TestTraceListsDestinationsAndOutcomes(t *testing.T) {
 func testTraceListsDestinationsAndOutcomes(t *testing.T) {
 	_, a := app(t)
 	_, b := app(t)
-	dead, ours := freePort(t), listen(t)
+	dead, ours := memnet.RefusingAddress(t), listen(t)
 	n := startOn(t, relay.Config{Access: access(t, "66=none")}, ours, listen(t))
 	n.load(t, "mse | 1 | -1 | "+a+";topic:news", "mse | 2 | 7 | %meid", "mse | 3 | -1 | s:1", "mse | 4 | -1 | "+n.rmr, "mse | 5 | -1 | topic:news",
 		"mse | 6 | -1 | "+a+","+b+",s:1", "mse | 7 | -1 | "+dead, "mse | 8 | -1 | topic:gone", "mse | 9 | -1 | topic:gone;topic:news", "mme_ar | "+b+" | gnb_1", "mme_ar | s:1 | gnb_2")
@@ -157,7 +157,7 @@ func TestTraceRecordsForwardedReply(t *testing.T) {
 	n.load(t, "mse | 1 | -1 | "+to)
 	trace := n.Trace(relay.Filter{Sender: to}, 10)
 	defer trace.End()
-	caller := appOn(t, rmr.Config{Source: freePort(t)})
+	caller := appOn(t, rmr.Config{Source: memnet.RefusingAddress(t)})
 	if _, err := caller.Call(within(t), n.rmr, text(1, "?")); err != nil {
 		t.Fatal(err)
 	}
@@ -227,7 +227,7 @@ func TestTraceReportsWaitingCopies(t *testing.T) { memnet.Test(t, testTraceRepor
 
 func testTraceReportsWaitingCopies(t *testing.T) {
 	n := start(t, relay.Config{Backoff: time.Hour, MaxBackoff: time.Hour})
-	dead := freePort(t)
+	dead := memnet.RefusingAddress(t)
 	n.load(t, "mse | 1 | -1 | "+dead)
 	sender := newClient("s:1")
 	send(t, sender, n.rmr, text(1, ""))

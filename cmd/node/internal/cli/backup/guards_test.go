@@ -2,7 +2,6 @@ package backup
 
 import (
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 )
 
 // filesIn returns the content of each file below dir. It omits the lock, which names the process that last held it.
@@ -94,7 +94,7 @@ func TestRunningClusterIsReplacedOnlyWithYesAndANewFileForItsState(t *testing.T)
 
 func TestScriptRecoversOnlyWithYes(t *testing.T) {
 	data, _ := stoppedNode(t)
-	args := []string{"recover", "--data", data, "--members", "n1=" + closedAddress(t)}
+	args := []string{"recover", "--data", data, "--members", "n1=" + memnet.RefusingAddress(t)}
 	runKeeping(t, data, 1, "add --yes", args...)
 	runKeeping(t, data, 1, "add --yes", append(args, "--json", "--force")...)
 	code, out, errs := clitest.RunPatiently(t, nil, append(args, "--yes")...)
@@ -180,7 +180,7 @@ func TestSalvageWarnsIfItCannotListTheFailedEvents(t *testing.T) {
 }
 
 func TestFailedBackupKeepsTheEarlierOne(t *testing.T) {
-	dir, closed := clitest.WriteTree(t, map[string]string{"backup": "precious"}), closedAddress(t)
+	dir, closed := clitest.WriteTree(t, map[string]string{"backup": "precious"}), memnet.RefusingAddress(t)
 	runKeeping(t, dir, 4, closed, "backup", dir+"/backup", "--addr", closed)
 	runKeeping(t, dir, 1, "not a regular file", "backup", dir, "--addr", closed)
 }
@@ -204,14 +204,4 @@ func TestImportWithCheckChangesNothing(t *testing.T) {
 			t.Errorf("after %s: topics = %q, want %q", step.flag, topics, step.want)
 		}
 	}
-}
-
-// closedAddress returns a loopback address at which nothing listens.
-func closedAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }

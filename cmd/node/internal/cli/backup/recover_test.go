@@ -10,6 +10,7 @@ import (
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/http/backup"
 )
 
@@ -60,7 +61,7 @@ func TestRecoveryDisplacesARunningClusterOnlyWithForceOnTheCommandLine(t *testin
 func TestRecoveryWarnsOfLostChangesUnreachableVotersAndRevivedAccess(t *testing.T) {
 	const unreachable, revoked, revived = "cannot reach the old voters", "certificate was revoked", "valid again"
 	data, _ := stoppedNode(t)
-	args := []string{"recover", "--data", data, "--members", "n1=" + closedAddress(t)}
+	args := []string{"recover", "--data", data, "--members", "n1=" + memnet.RefusingAddress(t)}
 	wantOutput(t, 0, map[string]bool{"without this node are lost": true, "will be emptied": false}, append(args, "--yes", "--force")...)
 	wantOutput(t, 1, map[string]bool{unreachable: false, revoked: false, revived: false}, args...)
 	runKeeping(t, data, 2, "either --members or --skip", append(args, "--yes", "--skip", "3")...)
@@ -71,7 +72,7 @@ func TestRecoveryWarnsOfLostChangesUnreachableVotersAndRevivedAccess(t *testing.
 
 func TestRecoveryStartsOverAndDiscardsOnlyOnTheCommandLine(t *testing.T) {
 	data, _ := stoppedNode(t)
-	alone := []string{"recover", "--data", data, "--members", "n1=" + closedAddress(t), "--yes", "--force"}
+	alone := []string{"recover", "--data", data, "--members", "n1=" + memnet.RefusingAddress(t), "--yes", "--force"}
 	wantOutput(t, 0, nil, alone...)
 	runKeeping(t, data, 1, "starting over would lose its changes", append(alone, "--start-over")...)
 	runKeeping(t, data, 1, "nothing to discard", "recover", "--data", data, "--discard-newer", "--yes")

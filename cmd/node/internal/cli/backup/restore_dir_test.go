@@ -10,6 +10,7 @@ import (
 
 	"floe/cluster"
 	"floe/cmd/node/internal/cli/clitest"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/http/backup"
 )
 
@@ -72,7 +73,7 @@ func TestRestoredBackupOfSeveralNodesAwaitsPeers(t *testing.T) {
 	_, address := clitest.StartNode(t)
 	data, file := t.TempDir(), filepath.Join(t.TempDir(), "backup")
 	clitest.MustRun(t, address, "backup", file)
-	editBackupHeader(t, file, func(h *backup.Header) { h.Peers += "," + closedAddress(t) })
+	editBackupHeader(t, file, func(h *backup.Header) { h.Peers += "," + memnet.RefusingAddress(t) })
 	wantOutput(t, 0, nil, "restore", file, "--data", data)
 	state, err := cluster.ReadState(data)
 	must(t, err)

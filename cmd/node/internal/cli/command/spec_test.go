@@ -3,27 +3,22 @@ package command
 import (
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 
 	"floe/cluster/logstore"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
 func TestRefusedDefaultAddressSuggestsAddrFlag(t *testing.T) {
 	// A real node may be running at the default address, so provoke the error at a closed port.
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	closed := l.Addr().String()
+	closed := memnet.RefusingAddress(t)
 	s := &Session{Config: client.Config{Addresses: []string{closed}}}
 	s.Connect()
 	defer s.Close()
-	_, err = s.Client.Topics(t.Context())
+	_, err := s.Client.Topics(t.Context())
 	if err == nil {
 		t.Fatal("Topics succeeded at a closed port")
 	}

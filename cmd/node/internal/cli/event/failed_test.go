@@ -12,6 +12,7 @@ import (
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/console"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 	"floe/scripts/suite/ice"
 	"floe/transport/http/api"
@@ -93,9 +94,9 @@ func TestFailedReplayWarnsOfAPolicyThatCanDropItsEvents(t *testing.T) {
 }
 
 // subscribeBilling creates the topic and the subscription of failedEvent.
-func subscribeBilling(t *testing.T, address string, at net.Addr) {
+func subscribeBilling(t *testing.T, address, at string) {
 	t.Helper()
-	proxy, err := proto.ParseProxy("billing:tcp -h " + strings.Replace(at.String(), ":", " -p ", 1))
+	proxy, err := proto.ParseProxy("billing:tcp -h " + strings.Replace(at, ":", " -p ", 1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,12 +112,7 @@ func subscribeBilling(t *testing.T, address string, at net.Addr) {
 
 func TestFailedReplayKeepsTheEventsOfAnAbsentSubscriber(t *testing.T) {
 	address := nodeWithFailedEvent(t)
-	exited, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	exited.Close()
-	subscribeBilling(t, address, exited.Addr())
+	subscribeBilling(t, address, memnet.RefusingAddress(t))
 	code, out, errs := clitest.RunAt(address, "failed", "replay")
 	if code != 1 || out != "replayed 0 events\n" || !strings.Contains(errs, "the subscriber is absent") {
 		t.Errorf("exit %d: %s%s", code, out, errs)
@@ -147,7 +143,7 @@ func TestFailedReplayServesASubscriberThatIsBusyWithARepeatedEvent(t *testing.T)
 		}
 		return nil
 	}).Close)
-	subscribeBilling(t, address, listener.Addr())
+	subscribeBilling(t, address, listener.Addr().String())
 	clitest.MustRun(t, address, "pub", "orders", "slow")
 	poll.Until(t, "the repeated event", func() bool { return attempts.Load() > 1 })
 

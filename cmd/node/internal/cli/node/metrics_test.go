@@ -16,6 +16,7 @@ import (
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/scrape"
 	"floe/scripts/suite/ice"
@@ -137,12 +138,7 @@ func subscribe(t *testing.T, c *ice.Conn, topic string, subscriber proto.Proxy) 
 // unreachableSubscriber returns a proxy with the identity "nobody", at a port on which nothing listens.
 func unreachableSubscriber(t *testing.T) proto.Proxy {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	p, err := proto.ParseProxy(fmt.Sprintf("nobody:tcp -h 127.0.0.1 -p %d", l.Addr().(*net.TCPAddr).Port))
+	p, err := proto.ParseProxy("nobody:tcp -h " + strings.Replace(memnet.RefusingAddress(t), ":", " -p ", 1))
 	if err != nil {
 		t.Fatal(err)
 	}
