@@ -49,7 +49,7 @@ clusterDNS: [%q]
 		"--hostname-override", m.name, "--root-dir", m.dir + "/kubelet", "--cert-dir", m.dir + "/pki",
 		"--node-labels=topology.kubernetes.io/zone=" + m.name,
 		"--housekeeping-interval=1m"} // each kubelet measures the containers of all machines
-	volumes := 60
+	volumes := 150 // for all subtests together, because a released volume is not used again
 	if number > 0 {
 		args = append(args, "--node-labels="+spareTaint+"=", "--register-with-taints="+spareTaint+":NoSchedule")
 		volumes = 6
