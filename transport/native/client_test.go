@@ -331,6 +331,7 @@ func FuzzBundlesAndPatterns(f *testing.F) {
 	f.Add([]byte("\x00\x03\x00\x01\x00\x00\x00\x02a.*g"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n, o := newAlone(Config{}), &outlet{patterns: map[pattern]*subscription{}}
+		o.queue = n.newQueue(delivery.Owner{}, &n.counts.between)
 		for _, err := range []error{(&router{native: n}).receive(0, b), n.applyPatterns(o, b), o.applyPauses(b, 0)} {
 			if err != nil && !errors.Is(err, errFrame) {
 				t.Fatal(err)

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"context"
 	"math/rand/v2"
 	"sync"
 )
@@ -40,6 +41,7 @@ func (n *Native) index(s *subscription) {
 	if entry == nil {
 		entry = newSubscription(p)
 		entry.members, n.groups[p] = new(members), entry
+		n.hadMembers = true
 		defer n.subjects.Add(&entry.Entry)
 	}
 	m := entry.members
@@ -70,6 +72,17 @@ func (n *Native) unindex(s *subscription) {
 	}
 	delete(n.groups, p)
 	n.subjects.Remove(&entry.Entry)
+}
+
+// AwaitMembersLeft is for a node that stops and has closed its clients. It waits until the other nodes know that, and so
+// until it has passed on the messages that they had sent for its queue group members. Call [Native.Drain] afterwards.
+func (n *Native) AwaitMembersLeft(ctx context.Context) {
+	n.mu.Lock()
+	had, seq := n.hadMembers, n.seq
+	n.mu.Unlock()
+	if had {
+		n.settle(ctx, seq, "")
+	}
 }
 
 // expandGroups appends to matches the local members of the queue groups in it.

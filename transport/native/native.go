@@ -118,6 +118,8 @@ type Native struct {
 	seq        uint64                    // interest sequence number; raised when the local topics or patterns change
 	changed    chan struct{}             // closed and replaced when the fields above change
 	groups     map[pattern]*subscription // the index entries of the local queue group members
+	// hadMembers is set once groups has had an entry.
+	hadMembers bool
 	waiters    waiters
 	checked    *topics.Graph // the last that notifyDestroyed has seen
 	resumed    chan struct{} // closed and replaced when an inlet is acknowledged, fails or stops

@@ -30,12 +30,14 @@ type outlet struct {
 	patterns map[pattern]*subscription
 	// readers counts the readers among those, likewise.
 	readers map[pattern]int64
+	// membersLeft is set while the queue may hold messages for queue group members that have left, likewise.
+	membersLeft bool
 }
 
 // Serve serves a stream that another node opened: it reads that node's interest and sends the matching events. It
 // returns when the stream closes.
 func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
-	o := &outlet{sender: sender{stream: s, acks: make(chan uint64, 1)}, node: node, patterns: map[pattern]*subscription{}}
+	o := &outlet{sender: sender{stream: s, acks: make(chan ack, 1)}, node: node, patterns: map[pattern]*subscription{}}
 	o.readers = map[pattern]int64{}
 	o.stall.stream = s
 	n.mu.Lock()
@@ -82,7 +84,8 @@ func (n *Native) readInterests(ctx context.Context, o *outlet, s Stream) error {
 			err = o.applyPauses(f.tail, n.budget.Now())
 		case f.kind == frameInterest && len(f.ids) <= maxTopics:
 			n.setTopics(o, f.ids)
-			o.acknowledge(f.number)
+			o.membersLeft = o.membersLeft && o.queue.unsent() > 0
+			o.acknowledge(ack{seq: f.number, last: o.membersLeft && len(o.patterns)+len(f.ids) == 0})
 		case f.kind == frameStarted:
 			n.noteStart(ctx, o.node)
 			n.settle(ctx, 1, o.node) // the first acknowledgement on a stream covers all of this node's interest
@@ -111,13 +114,20 @@ func (n *Native) setTopics(o *outlet, ids []topics.ID) {
 	}
 }
 
-// acknowledge makes the writer acknowledge seq. It replaces an older acknowledgement that has not been sent yet.
-func (o *outlet) acknowledge(seq uint64) {
+// endMembers makes s, which represents the other node's members of a queue group, refuse further messages.
+func (o *outlet) endMembers(s *subscription) {
+	o.queue.mu.Lock()
+	defer o.queue.mu.Unlock()
+	s.limit, o.membersLeft = 0, true
+}
+
+// acknowledge makes the writer send a. It replaces an older acknowledgement that has not been sent yet.
+func (o *outlet) acknowledge(a ack) {
 	select {
 	case <-o.acks:
 	default:
 	}
-	o.acks <- seq
+	o.acks <- a
 	o.queue.wake.Notify()
 }
 

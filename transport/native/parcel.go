@@ -105,7 +105,10 @@ func (r *router) giveInParcel(s *subscription, e *envelope, msgs []Msg, now int6
 		r.reached = r.reached || took > 0
 		return took
 	}
-	queued, full := s.outlet.putInParcel(r, e, msgs, now)
+	queued, full, ok := s.outlet.putInParcel(s, r, e, msgs, now)
+	if !ok {
+		return 0
+	}
 	r.pacer.note(s.pressure(queued, now))
 	r.reached = true
 	if full != nil {

@@ -150,7 +150,7 @@ func TestParcelIsSentAsTheFramesOfItsBundles(t *testing.T) {
 		s.put(item{topic, e.bundle(msgs)}, 0, b)
 	})
 	got := framesOf(func(s *sender, topic topics.ID, e envelope, msgs []Msg, b *delivery.Burst) {
-		s.putInParcel(&router{topic: topic, burst: b}, &e, msgs, 0)
+		s.putInParcel(nil, &router{topic: topic, burst: b}, &e, msgs, 0)
 	})
 	if d := cmp.Diff(want, got); d != "" || len(got) != 3 || got[1][0] != frameBundle || got[2][0] != frameLastBundle {
 		t.Errorf("frames %q: %s", got, d)

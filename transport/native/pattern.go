@@ -153,6 +153,9 @@ func (n *Native) setPattern(o *outlet, p pattern, count int64) {
 	case s != nil:
 		delete(o.patterns, p)
 		n.subjects.Remove(&s.Entry)
+		if p.group != "" {
+			o.endMembers(s)
+		}
 	}
 	if p.group != "" && count > 0 {
 		n.waitingSenders.retry(p.group)

@@ -269,7 +269,10 @@ func (r *router) give(s *subscription, msgs []Msg, bundle *delivery.Event, now i
 	} else {
 		i, queued := item{r.topic, bundle}, pressure{}
 		if held := r.from != nil && r.from.subscribed != 0 && r.from.hold(s.outlet, i); !held {
-			queued = s.outlet.put(i, now, r.burst)
+			var ok bool
+			if queued, ok = s.outlet.putFor(s, i, now, r.burst); !ok {
+				return 0
+			}
 		}
 		r.nodes = append(r.nodes, servedNode{s.outlet, queued})
 		r.pacer.note(s.pressure(queued, now))

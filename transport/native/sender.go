@@ -17,7 +17,7 @@ const sendBatch = 256
 type sender struct {
 	stream Stream
 	queue  *queue
-	acks   chan uint64 // the latest sequence number to acknowledge
+	acks   chan ack    // the latest one that the writer has not taken
 	due    atomic.Bool // a burst is going to call Flush
 
 	writing sync.Mutex
@@ -26,13 +26,27 @@ type sender struct {
 	ended   bool
 }
 
+// ack acknowledges an interest. It overtakes the queued events, unless it is last.
+type ack struct {
+	seq uint64
+	// last is set if the other node will close the stream when it gets the ack, but has to pass on queued messages first.
+	last bool
+}
+
 // put queues a bundle, to be sent at the end of a burst at the latest.
-func (s *sender) put(i item, now int64, b *delivery.Burst) pressure {
+func (s *sender) put(i item, now int64, b *delivery.Burst) { s.putFor(nil, i, now, b) }
+
+// putFor is like put, but refuses the bundle if it is for queue group members that have left. to may be nil.
+func (s *sender) putFor(to *subscription, i item, now int64, b *delivery.Burst) (_ pressure, ok bool) {
 	s.queue.mu.Lock()
+	if to.hasLeft() {
+		s.queue.mu.Unlock()
+		return pressure{}, false
+	}
 	l := s.queue.offer(i, uint64(i.topic), now)
 	s.queue.mu.Unlock()
 	s.schedule(i.event.Count(), b)
-	return l
+	return l, true
 }
 
 // putCopy is like put for an event of a durable queue group.
@@ -44,13 +58,17 @@ func (s *sender) putCopy(bundle *delivery.Event, now int64, b *delivery.Burst) {
 	s.schedule(1, b)
 }
 
-// putInParcel is like put; see [queue.offerInParcel].
-func (s *sender) putInParcel(r *router, e *envelope, msgs []Msg, now int64) (pressure, *delivery.Event) {
+// putInParcel is like putFor; see [queue.offerInParcel].
+func (s *sender) putInParcel(to *subscription, r *router, e *envelope, msgs []Msg, now int64) (_ pressure, full *delivery.Event, ok bool) {
 	s.queue.mu.Lock()
+	if to.hasLeft() {
+		s.queue.mu.Unlock()
+		return pressure{}, nil, false
+	}
 	l, full := s.queue.offerInParcel(r, uint64(r.topic), e, msgs, now)
 	s.queue.mu.Unlock()
 	s.schedule(len(msgs), r.burst)
-	return l, full
+	return l, full, true
 }
 
 // schedule arranges the sending of messages that were just queued.
@@ -124,13 +142,18 @@ func (s *sender) write(ctx context.Context) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	defer s.end()
+	var due *ack
 	for !s.ended {
 		select {
-		case seq := <-s.acks:
-			if s.stream.WriteFrame(frameHead(frameAck, seq)) != nil || s.stream.Flush() != nil {
+		case latest := <-s.acks:
+			due = &latest
+		default:
+		}
+		if due != nil && (!due.last || s.held.empty() && s.queue.len() == 0) {
+			if s.stream.WriteFrame(frameHead(frameAck, due.seq)) != nil || s.stream.Flush() != nil {
 				return
 			}
-		default:
+			due = nil
 		}
 		s.take()
 		if !s.held.empty() {

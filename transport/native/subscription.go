@@ -52,7 +52,7 @@ type subscription struct {
 
 	id       string
 	position int // in members.list, if it has a group; guarded by Native.mu
-	// Guarded by client.queue.mu.
+	// Guarded by the mutex of its queue.
 	slot            int
 	received, limit uint64
 }
@@ -70,6 +70,10 @@ func (s *subscription) queue() *queue {
 	}
 	return s.outlet.queue
 }
+
+// hasLeft reports whether s represents the queue group members of another node, and none is left. A router may have
+// matched it just before. s may be nil, and the mutex of its queue must be held.
+func (s *subscription) hasLeft() bool { return s != nil && s.limit == 0 }
 
 // isStalled reports whether s represents another node, and the stream to that node is stalled.
 func (s *subscription) isStalled() bool { return s.outlet != nil && s.outlet.stall.active.Load() }

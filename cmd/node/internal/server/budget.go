@@ -146,6 +146,7 @@ func (n *Node) stopSending(ctx context.Context) int {
 	draining, cancel := context.WithTimeout(ctx, sending)
 	defer cancel()
 	n.hub.Drain(draining)
+	n.native.AwaitMembersLeft(draining)
 	n.native.Drain(draining)
 
 	dropped := n.hub.Stats().Total.Lost()

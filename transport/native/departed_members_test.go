@@ -1,0 +1,107 @@
+package native
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/virtual"
+	"floe/transport/delivery"
+)
+
+// slowReads takes a millisecond for each frame, and returns none once the stream is aborted.
+type slowReads struct {
+	Stream
+	aborted context.Context
+	abort   context.CancelFunc
+}
+
+func (s slowReads) ReadFrame() ([]byte, error) {
+	if time.Sleep(time.Millisecond); s.aborted.Err() != nil {
+		return nil, s.aborted.Err()
+	}
+	return s.Stream.ReadFrame()
+}
+
+func (s slowReads) Abort() {
+	s.abort()
+	s.Stream.Abort()
+}
+
+func withSlowReads(c *Config) {
+	open := c.Open
+	c.Open = func(ctx context.Context, node string) (Stream, error) {
+		s, err := open(ctx, node)
+		aborted, abort := context.WithCancel(context.Background())
+		return slowReads{s, aborted, abort}, err
+	}
+}
+
+func (c *testClient) countAll() (total int) {
+	for n := c.count(); n > 0; n = c.count() {
+		total += n
+	}
+	return total
+}
+
+func TestNodeThatLosesItsLastClientPassesOnTheMessagesOnTheirWay(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const messages = 3000
+		net := newNet(t, newGroup(t))
+		n1, n2, n3 := net.start("n1"), net.start("n2", withSlowReads), net.start("n3")
+		leaves := connect(t, n2, "job g")
+		publisher := connect(t, n1)
+		stays := connect(t, n3, "job g")
+		for _, payload := range numbers(messages, "%04000d") { // each is too large for a parcel
+			publisher.send("job", payload)
+		}
+		leaves.UnsubscribeAll()
+		taken := leaves.countAll()
+		leaves.Close()
+
+		n2.AwaitMembersLeft(t.Context())
+		n2.Drain(t.Context())
+		if rest := stays.countAll(); taken+rest != messages {
+			t.Errorf("the members got %d and %d of %d messages", taken, rest, messages)
+		}
+	})
+}
+
+func TestOnlyANodeWithMembersWaitsForTheOthersAtItsStop(t *testing.T) {
+	for subscription, waits := range map[string]bool{"job": false, "job g": true} {
+		virtual.Test(t, func(t *testing.T) {
+			net := newNet(t, newGroup(t))
+			_, n2 := net.start("n1"), net.start("n2", withSlowReads)
+			c := connect(t, n2, subscription)
+			virtual.Wait()
+			c.Close()
+
+			began := time.Now()
+			n2.AwaitMembersLeft(t.Context())
+			if took := time.Since(began); took > 0 != waits || took >= settleTime {
+				t.Errorf("after %q, it waited for %v", subscription, took)
+			}
+		})
+	}
+}
+
+func TestMembersThatLeaveAfterTheMatchRefuseTheMessage(t *testing.T) {
+	for name, size := range map[string]int{"in a parcel": 1, "in a bundle": 2 * maxParceled} {
+		virtual.Test(t, func(t *testing.T) {
+			net := newNet(t, newGroup(t))
+			n1, n2 := net.start("n1"), net.start("n2")
+			leaves := connect(t, n2, "job g", "other")
+			r := &router{native: n1, burst: new(delivery.Burst), inlet: new(inlet)}
+			r.address([]byte("job"), 0)
+			if !r.match() {
+				t.Fatal("n1 does not know the member")
+			}
+			leaves.Unsubscribe("0", 0)
+			leaves.Settle()
+
+			if took := r.giveOwn(r.matches[0], []Msg{{Data: make([]byte, size)}}, 0); took != 0 {
+				t.Errorf("%s: n2 took %d messages", name, took)
+			}
+		})
+	}
+}
