@@ -123,8 +123,10 @@ func emptyFounders(t *testing.T, down time.Duration) (c *clustertest.Cluster, fo
 	clustertest.Kill(founders...)
 	time.Sleep(down)
 	for _, n := range founders {
-		n.Config.DataDir, n.Config.Join = t.TempDir(), join
-		n.Config.BootstrapExpect, n.Config.CheckFormerCluster = 3, true
+		n.Config.DataDir = t.TempDir()
+		n.Config.Join = join
+		n.Config.BootstrapExpect = 3
+		n.Config.CheckFormerCluster = true
 	}
 	startAll(founders...)
 	return c, founders, survivors
@@ -164,8 +166,10 @@ func TestFoundersThatAreEmptiedInTurnBootstrapAfterTheLast(t *testing.T) {
 			if n.Running() {
 				n.Kill()
 			}
-			n.Config.DataDir, n.Config.Join = t.TempDir(), join
-			n.Config.BootstrapExpect, n.Config.CheckFormerCluster = 3, true
+			n.Config.DataDir = t.TempDir()
+			n.Config.Join = join
+			n.Config.BootstrapExpect = 3
+			n.Config.CheckFormerCluster = true
 			n.Start()
 		}
 		c.WaitReady()

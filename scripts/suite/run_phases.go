@@ -69,7 +69,8 @@ func (r *run) nemesis() *nemesis.Nemesis {
 		n.Operator = operator.NewPaths(r.lab)
 	}
 	if r.operator != nil {
-		n.Operator, n.Far = followedOperator{r.operator, r}, r.options.machines()[lab.FarSite]
+		n.Operator = followedOperator{r.operator, r}
+		n.Far = r.options.machines()[lab.FarSite]
 		n.Witness.Nodes = slices.Concat(r.watch.nodes, r.watchFar.nodes)
 	}
 	n.Progress = r.printProgress

@@ -98,7 +98,8 @@ func (e *Events) subscribeOn(n Node, kind int) error {
 	}
 	for _, topic := range eventTopics {
 		proxy := proto.NewProxy(identity, server.Endpoint())
-		proxy.Mode, proxy.Facet = k.mode, facetOf(topic, k.ordered)
+		proxy.Mode = k.mode
+		proxy.Facet = facetOf(topic, k.ordered)
 		if err := subscribeTo(conn, n, topic, qos, proxy); err != nil {
 			return err
 		}
