@@ -17,10 +17,12 @@ type slowReads struct {
 }
 
 func (s slowReads) ReadFrame() ([]byte, error) {
-	if time.Sleep(time.Millisecond); s.aborted.Err() != nil {
+	frame, err := s.Stream.ReadFrame()
+	time.Sleep(time.Millisecond)
+	if s.aborted.Err() != nil {
 		return nil, s.aborted.Err()
 	}
-	return s.Stream.ReadFrame()
+	return frame, err
 }
 
 func (s slowReads) Abort() {
@@ -63,6 +65,30 @@ func TestNodeThatLosesItsLastClientPassesOnTheMessagesOnTheirWay(t *testing.T) {
 		n2.Drain(t.Context())
 		if rest := stays.countAll(); taken+rest != messages {
 			t.Errorf("the members got %d and %d of %d messages", taken, rest, messages)
+		}
+	})
+}
+
+// A request waits on the publisher's node until the member's node knows the subscription for the response.
+func TestRequestsThatWaitForTheirSubscriptionOutliveTheMember(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const requests = 100
+		net := newNet(t, newGroup(t))
+		n1, n2, n3 := net.start("n1", withSlowReads), net.start("n2"), net.start("n3")
+		leaves := connect(t, n2, "job g")
+		stays := connect(t, n3, "job g")
+		publisher := connect(t, n1)
+		publisher.subscribe("0", "inbox")
+		for _, payload := range numbers(requests, "%d") {
+			publisher.send("job", payload)
+		}
+		leaves.Close()
+
+		n2.AwaitMembersLeft(t.Context())
+		n2.Drain(t.Context())
+		time.Sleep(time.Second)
+		if got := stays.countAll(); got != requests {
+			t.Errorf("the other member got %d of %d requests", got, requests)
 		}
 	})
 }

@@ -30,7 +30,7 @@ type outlet struct {
 	patterns map[pattern]*subscription
 	// readers counts the readers among those, likewise.
 	readers map[pattern]int64
-	// membersLeft is set while the queue may hold messages for queue group members that have left, likewise.
+	// membersLeft is set while messages may wait for queue group members that have left, likewise.
 	membersLeft bool
 }
 
@@ -84,7 +84,7 @@ func (n *Native) readInterests(ctx context.Context, o *outlet, s Stream) error {
 			err = o.applyPauses(f.tail, n.budget.Now())
 		case f.kind == frameInterest && len(f.ids) <= maxTopics:
 			n.setTopics(o, f.ids)
-			o.membersLeft = o.membersLeft && o.queue.unsent() > 0
+			o.membersLeft = o.membersLeft && (o.hasWaiting() || o.queue.unsent() > 0)
 			o.acknowledge(ack{seq: f.number, last: o.membersLeft && len(o.patterns)+len(f.ids) == 0})
 		case f.kind == frameStarted:
 			n.noteStart(ctx, o.node)
@@ -118,7 +118,8 @@ func (n *Native) setTopics(o *outlet, ids []topics.ID) {
 func (o *outlet) endMembers(s *subscription) {
 	o.queue.mu.Lock()
 	defer o.queue.mu.Unlock()
-	s.limit, o.membersLeft = 0, true
+	s.limit = 0
+	o.membersLeft = true
 }
 
 // acknowledge makes the writer send a. It replaces an older acknowledgement that has not been sent yet.

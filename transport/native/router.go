@@ -268,7 +268,7 @@ func (r *router) give(s *subscription, msgs []Msg, bundle *delivery.Event, now i
 		took = s.client.put(s, r, msgs, packing{bundle: bundle}, now)
 	} else {
 		i, queued := item{r.topic, bundle}, pressure{}
-		if held := r.from != nil && r.from.subscribed != 0 && r.from.hold(s.outlet, i); !held {
+		if held := r.from != nil && r.from.subscribed != 0 && r.from.hold(s, i); !held {
 			var ok bool
 			if queued, ok = s.outlet.putFor(s, i, now, r.burst); !ok {
 				return 0

@@ -19,6 +19,8 @@ type sender struct {
 	queue  *queue
 	acks   chan ack    // the latest one that the writer has not taken
 	due    atomic.Bool // a burst is going to call Flush
+	// expected counts the bundles that [sender.expect] has accepted and that are not queued yet. It is guarded by queue.mu.
+	expected int
 
 	writing sync.Mutex
 	held    batch // dequeued but not yet written
@@ -47,6 +49,33 @@ func (s *sender) putFor(to *subscription, i item, now int64, b *delivery.Burst) 
 	s.queue.mu.Unlock()
 	s.schedule(i.event.Count(), b)
 	return l, true
+}
+
+// expect is like putFor for a bundle that has to wait. If it returns true, [sender.putExpected] must follow.
+func (s *sender) expect(to *subscription) (ok bool) {
+	s.queue.mu.Lock()
+	defer s.queue.mu.Unlock()
+	if to.hasLeft() {
+		return false
+	}
+	s.expected++
+	return true
+}
+
+// putExpected queues a bundle that [sender.expect] has accepted.
+func (s *sender) putExpected(i item, now int64) {
+	s.queue.mu.Lock()
+	s.expected--
+	s.queue.offer(i, uint64(i.topic), now)
+	s.queue.mu.Unlock()
+	s.queue.wake.Notify()
+}
+
+// hasWaiting reports whether an event is queued or expected.
+func (s *sender) hasWaiting() bool {
+	s.queue.mu.Lock()
+	defer s.queue.mu.Unlock()
+	return s.expected+s.queue.sealed().Waiting() > 0
 }
 
 // putCopy is like put for an event of a durable queue group.
@@ -149,7 +178,7 @@ func (s *sender) write(ctx context.Context) {
 			due = &latest
 		default:
 		}
-		if due != nil && (!due.last || s.held.empty() && s.queue.len() == 0) {
+		if due != nil && (!due.last || s.held.empty() && !s.hasWaiting()) {
 			if s.stream.WriteFrame(frameHead(frameAck, due.seq)) != nil || s.stream.Flush() != nil {
 				return
 			}

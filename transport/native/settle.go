@@ -97,7 +97,7 @@ func (n *Native) resumeWaiters() (queued []*delivery.Event) {
 		if w.done != nil {
 			w.done()
 		} else {
-			w.outlet.put(w.item, now, nil)
+			w.outlet.putExpected(w.item, now)
 			queued = append(queued, w.item.event)
 		}
 		return true
@@ -190,13 +190,13 @@ func (c *Client) isSettled() bool {
 	return c.unsettled == 0
 }
 
-// hold postpones a bundle for another node until that node knows the client's subscriptions, and reports whether that
-// was necessary. A message must not reach a node before the subscription for the response to it, which is sent on a
-// different stream.
-func (c *Client) hold(o *outlet, i item) (held bool) {
-	n := c.native
+// hold postpones a bundle for the node that s represents until that node knows the client's subscriptions, and reports
+// whether it did. A message must not reach a node before the subscription for the response to it, which is sent on a
+// different stream. It holds nothing for queue group members that have left.
+func (c *Client) hold(s *subscription, i item) (held bool) {
+	n, o := c.native, s.outlet
 	n.mu.Lock()
-	if held = !c.isSettled() && c.subscribed > n.settled(o.node); held {
+	if held = !c.isSettled() && c.subscribed > n.settled(o.node) && o.expect(s); held {
 		own := delivery.BorrowBundle(i.event.Count(), len(i.event.Tail))
 		own.Tail = append(own.Tail, i.event.Tail...)
 		n.postpone(waiter{seq: c.subscribed, client: c, node: o.node, outlet: o, item: item{i.topic, own}})
