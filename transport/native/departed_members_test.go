@@ -84,13 +84,43 @@ func TestRequestsThatWaitForTheirSubscriptionOutliveTheMember(t *testing.T) {
 		}
 		leaves.Close()
 
+		began := time.Now()
 		n2.AwaitMembersLeft(t.Context())
+		if took := time.Since(began); took >= settleTime {
+			t.Errorf("n2 waited for %v, so n1 did not acknowledge", took)
+		}
 		n2.Drain(t.Context())
-		time.Sleep(time.Second)
 		if got := stays.countAll(); got != requests {
 			t.Errorf("the other member got %d of %d requests", got, requests)
 		}
 	})
+}
+
+// Only the acknowledgement that ends a stream waits for the messages of members that have left.
+func TestOtherAcknowledgementsOvertakeABacklog(t *testing.T) {
+	for name, row := range map[string]struct{ leaves, stays []string }{
+		"a subscriber stays":    {leaves: []string{"job g"}, stays: []string{"other"}},
+		"no member has existed": {leaves: []string{"job"}},
+	} {
+		virtual.Test(t, func(t *testing.T) {
+			const messages = 3000 // they take longer than settleTime, and those in the stream's buffer do not
+			net := newNet(t, newGroup(t))
+			n1, n2 := net.start("n1"), net.start("n2", withSlowReads)
+			leaves := connect(t, n2, row.leaves...)
+			connect(t, n2, row.stays...)
+			publisher := connect(t, n1)
+			for _, payload := range numbers(messages, "%04000d") {
+				publisher.send("job", payload)
+			}
+
+			began := time.Now()
+			leaves.Unsubscribe("0", 0)
+			leaves.Settle()
+			if took := time.Since(began); took >= settleTime {
+				t.Errorf("%s: the acknowledgement took %v", name, took)
+			}
+		})
+	}
 }
 
 func TestOnlyANodeWithMembersWaitsForTheOthersAtItsStop(t *testing.T) {
