@@ -103,3 +103,15 @@ func TestPageCountsTheLinksThatAGrantHides(t *testing.T) {
 	_, team := addTokens(t, n, "--role operate --manage team.a --publish team.a --subscribe team.a")
 	runBrowser(t, "hiddenLinks", n, map[string]any{"team": team})
 }
+
+func TestPageMovesALinkWithItsCost(t *testing.T) {
+	needs.Heavy(t)
+	t.Parallel()
+	n, far := floetest.StartNode(t, "n1"), floetest.StartNode(t, "f1", "--ice-instance", "far")
+	far.Must("create", "R")
+	at := "tcp -h " + far.IP + " -p 10000"
+	n.Must("create", "A", "B")
+	n.Must("link", "A", "far/R", "5", "--at", at)
+
+	runBrowser(t, "movedLink", n, map[string]any{"at": at + " -t 30000"})
+}

@@ -21,6 +21,15 @@ func TestPageStaysRightBetweenPolls(t *testing.T) {
 	}
 }
 
+// The list of failed events waits for every node, and so for seconds if one is frozen.
+func TestPageDoesNotWaitForTheFailedEvents(t *testing.T) {
+	needs.Heavy(t)
+	t.Parallel()
+	n := floetest.StartNode(t, "n1")
+	apply(t, n, "create orders; policy set orders --durable")
+	runBrowser(t, "slowFailedEvents", n, nil)
+}
+
 func TestPageWithdrawsARevertPreviewWhenTheGrantNarrows(t *testing.T) {
 	needs.Heavy(t)
 	t.Parallel()

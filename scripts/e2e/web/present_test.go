@@ -24,6 +24,16 @@ func TestPageKeepsNothingOfAnEarlierToken(t *testing.T) {
 	runBrowser(t, "otherToken", n, map[string]any{"root": root, "team": team})
 }
 
+func TestPageShowsOnlyTheNodesToATokenWithoutAGrant(t *testing.T) {
+	needs.Heavy(t)
+	t.Parallel()
+	n := floetest.StartNode(t, "n1")
+	n.Must("create", "secret")
+	root, reader := addTokens(t, n, "--role read")
+	n.Must("access", "default", "deny", "--yes", "--token-file", harness.TempFile(t, root))
+	runBrowser(t, "noGrant", n, map[string]any{"reader": reader})
+}
+
 func TestPageKeepsNoAnswerOfAnEarlierState(t *testing.T) {
 	needs.Heavy(t)
 	t.Parallel()

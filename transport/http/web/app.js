@@ -91,8 +91,9 @@ async function ask(awaited) {
     page.turn = 0;
     historyReading = new Reading(); // the search or the buttons may have changed
   }
+  let status;
   try {
-    const status = (await look('/v1/status')).data;
+    status = (await look('/v1/status')).data;
     page.status = status;
     head(status);
     if (page.view === 'nodes') showNodes(status); // a node in no cluster refuses the calls below
@@ -106,7 +107,8 @@ async function ask(awaited) {
     problems(status.problems);
   } catch (e) {
     if (!(e instanceof Refused)) console.error(e);
-    if (isDenial(e)) byID('main').hidden = true; // it shows what the token could read earlier
+    // The other views show what the token could read earlier. The nodes need only the status.
+    if (isDenial(e)) byID('main').hidden = e.status === 401 || !status || page.view !== 'nodes';
     if (page.view === 'nodes' && page.status) showNodes(page.status);
     problems(page.status?.problems ?? [], e);
     if (e.status === 401 && !page.askedForToken) {

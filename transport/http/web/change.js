@@ -34,7 +34,7 @@ export function linkForm(from, page) {
     el('h3', {}, 'New link from here'),
     el('div', { class: 'inline' },
       el('input', { name: 'to', 'aria-label': 'To', autocomplete: 'off', spellcheck: 'false', placeholder: '[CLUSTER/]TOPIC' }),
-      el('label', {}, 'Cost', el('input', { name: 'cost', inputmode: 'numeric', value: '0', autocomplete: 'off' })),
+      el('label', {}, 'Cost', el('input', { name: 'cost', inputmode: 'numeric', placeholder: '0', autocomplete: 'off' })),
       el('button', {}, 'Link')),
     address,
     el('label', { class: 'check' }, el('input', { type: 'checkbox', name: 'messages' }), ' to RMR messages, as MTYPE[/SUBID]'),
@@ -49,7 +49,8 @@ export function linkForm(from, page) {
     const { to, at, cost, messages, replace } = form.elements;
     const n = parseCost(cost.value);
     if (n === undefined) return says(said, invalidCost, true);
-    const link = { from, to: to.value, at: at.value || undefined, cost: n, messages: messages.checked, replace: replace.checked };
+    const link = { from, to: to.value, at: at.value || undefined, messages: messages.checked, replace: replace.checked };
+    if (cost.value.trim()) link.cost = n; // without one, a link that moves keeps its own
     send(page, said, { method: 'POST', path: '/v1/links', body: link, done: () => `Linked to “${plain(link.to)}”.` });
   });
   return form;

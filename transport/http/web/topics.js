@@ -135,7 +135,9 @@ export class Topics {
   async refresh() {
     const name = this.selected;
     if (name === undefined) return;
-    const others = [this.failed.poll(this.policy(name)?.durable ?? false, this.page.status?.problems.length > 0), this.trace.refresh()];
+    // The failed events are not awaited, because their list waits for a frozen node.
+    this.failed.poll(this.policy(name)?.durable ?? false, this.page.status?.problems.length > 0);
+    const traced = this.trace.refresh();
     let answer, clients, incoming = [], groups = [];
     try {
       [answer, clients, incoming] = (await Promise.all([
@@ -150,7 +152,7 @@ export class Topics {
     Object.assign(this, { answer, clients, groups });
     this.linkedFrom(incoming.filter((l) => l.cluster));
     this.detail();
-    await Promise.all(others);
+    await traced;
   }
 
   policy(name) { return this.own?.topics.find((t) => t.name === name)?.policy; }

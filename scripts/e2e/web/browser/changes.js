@@ -169,3 +169,28 @@ exports.hiddenLinks = async (visit, { team }) => {
   await holds(page, '#revert .said', 'Reverted to index', 'not reverted', '2 links');
   await visit.done(page);
 };
+
+/**
+ * The topic A has a link of cost 5 to far/R, and none to B.
+ * @param {Visit} visit
+ * @param {{at: string}} facts Another address of far.
+ */
+exports.movedLink = async (visit, { at }) => {
+  const page = await visit.open({ hash: '#topics/A' });
+  await page.getByLabel('Make changes').check();
+  await page.locator('#link [name=to]').fill('B');
+  await button(page, 'Link').click();
+  await holds(page, '#link', 'Linked to “B”');
+  await settled(page);
+
+  await page.locator('#link [name=to]').fill('far/R');
+  await page.locator('#link [name=at]').fill(at);
+  await page.getByLabel('change the cost or address').check();
+  await button(page, 'Link').click();
+  await holds(page, '#link', 'Linked to “far/R”');
+
+  const { links } = await (await fetch(visit.url + 'v1/graph')).json();
+  const costs = links.map((/** @type {{to: string, cost: number}} */ l) => [l.to, l.cost]);
+  assert.deepEqual(Object.fromEntries(costs), { B: 0, 'far/R': 5 });
+  await visit.done(page);
+};

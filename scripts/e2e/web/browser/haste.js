@@ -220,3 +220,21 @@ exports.narrowedPreview = async (visit, { root, wide, before }) => {
   assert.doesNotMatch(await page.locator('#revert').innerText(), /secret/);
   await visit.done(page);
 };
+
+/**
+ * The topic orders is durable.
+ * @param {Visit} visit
+ */
+exports.slowFailedEvents = async (visit) => {
+  const page = await visit.open({ hash: '#topics/orders' });
+  await holds(page, '#failed', 'Failed events');
+  await page.evaluate(() => { AbortSignal.timeout = () => new AbortController().signal; }); // no request times out
+  const release = await hold(page, '**/v1/failed?*');
+  await page.waitForRequest('**/v1/failed?*');
+  for (const name of ['first', 'second']) {
+    await elsewhere(visit, 'POST v1/topics', { name });
+    await holds(page, '#topic-list', name);
+  }
+  release();
+  await visit.done(page);
+};

@@ -52,6 +52,21 @@ exports.otherToken = async (visit, { root, team }) => {
 };
 
 /**
+ * @param {Visit} visit
+ * @param {{reader: string}} facts The token reader has no grant, and the default is deny.
+ */
+exports.noGrant = async (visit, { reader }) => {
+  const page = await visit.open({ hash: '#nodes', expected: ['401', '403'] });
+  await useToken(page, reader);
+  await holds(page, '#problems', 'any topic');
+  await page.locator('#nodes table', { hasText: 'this page' }).waitFor();
+
+  await tab(page, 'Topics');
+  await page.locator('#main').waitFor({ state: 'hidden' });
+  await visit.done(page);
+};
+
+/**
  * The topic Zürich has a link of cost 1 to audit, and messages of type 12010 go to the owner of their MEID.
  * @param {Visit} visit
  */
