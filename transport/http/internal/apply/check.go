@@ -1,6 +1,9 @@
 package apply
 
 import (
+	"maps"
+	"slices"
+
 	"floe/routing"
 	"floe/topics"
 	"floe/transport/http/api"
@@ -20,6 +23,9 @@ func Check(req api.ApplyFiles, wireError func(error) *api.Error) (Summary, error
 	}
 	desired, err := parseFiles(req.Files, wireError, nil)
 	if err != nil {
+		return Summary{}, err
+	}
+	if err := desired.checkExceptions(slices.Sorted(maps.Keys(desired.grants))); err != nil {
 		return Summary{}, err
 	}
 	_, warnings, err := desired.parseRoutes(routing.Options{})

@@ -12,6 +12,7 @@ import (
 	"floe/topics/access"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/apply"
 )
 
 // asRoot is the header of the administrator that withRoot adds.
@@ -114,6 +115,10 @@ func TestAddingALineForATokenNeedsAnExceptionSoThatDeletingItPrunes(t *testing.T
 	const exceptions = "keep tokens --except a --except b"
 
 	w.refuses(t, apitest.Files("access.txt", export, "team.txt", grants), "Add this line: "+exceptions+`"`, asRoot...)
+	_, err := apply.Check(apitest.Files("access.txt", export, "team.txt", grants), func(error) *api.Error { return nil })
+	if err == nil || !strings.HasSuffix(err.Error(), exceptions) {
+		t.Errorf("the check without a cluster returned %v", err)
+	}
 
 	w.applyWith(t, apitest.Files("access.txt", export+exceptions, "team.txt", grants), asRoot...)
 	w.applyWith(t, apitest.Pruning(apitest.Files("access.txt", export+exceptions)), asRoot...)
