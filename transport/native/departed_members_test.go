@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -92,6 +93,72 @@ func TestRequestsThatWaitForTheirSubscriptionOutliveTheMember(t *testing.T) {
 		n2.Drain(t.Context())
 		if got := stays.countAll(); got != requests {
 			t.Errorf("the other member got %d of %d requests", got, requests)
+		}
+	})
+}
+
+// lateInterests delays what a node tells the others about its subscribers.
+type lateInterests struct{ Stream }
+
+func (s lateInterests) WriteFrame(parts ...[]byte) error {
+	time.Sleep(10 * time.Millisecond)
+	return s.Stream.WriteFrame(parts...)
+}
+
+func withLateInterests(c *Config) {
+	open := c.Open
+	c.Open = func(ctx context.Context, node string) (Stream, error) {
+		s, err := open(ctx, node)
+		return lateInterests{s}, err
+	}
+}
+
+// Each of those nodes still believes that the others have members.
+func TestMessagesGetPastNodesWhoseMembersLeaveTogether(t *testing.T) {
+	for _, nodes := range []int{2, 3, 5} {
+		virtual.Test(t, func(t *testing.T) {
+			const messages = 1000
+			net := newNet(t, newGroup(t))
+			n1, n2 := net.start("n1"), net.start("n2")
+			var leaving []*testClient
+			for _, id := range numbers(nodes, "leaving%d") {
+				n := net.start(id, withLateInterests)
+				leaving = append(leaving, connect(t, n, slices.Repeat([]string{"job g"}, 20)...))
+			}
+			stays := connect(t, n2, "job g")
+			publisher := connect(t, n1)
+			time.Sleep(time.Second)
+
+			for _, c := range leaving {
+				c.Close()
+			}
+			for _, payload := range numbers(messages, "%d") {
+				publisher.send("job", payload)
+			}
+			time.Sleep(time.Second)
+			if got := stays.countAll(); got != messages {
+				t.Errorf("past %d nodes, the member got %d of %d messages", nodes, got, messages)
+			}
+		})
+	}
+}
+
+func TestMessageDoesNotCircleOnceAllMembersHaveLeft(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t))
+		nodes := []*Native{net.start("n1"), net.start("n2", withLateInterests), net.start("n3", withLateInterests)}
+		first, second := connect(t, nodes[1], "job g"), connect(t, nodes[2], "job g")
+		first.Close()
+		second.Close()
+		connect(t, nodes[0]).send("job", "late")
+		virtual.Wait()
+
+		var dropped uint64
+		for _, n := range nodes {
+			dropped += n.Stats().DroppedBetween
+		}
+		if dropped != 1 {
+			t.Errorf("%d messages were dropped", dropped)
 		}
 	})
 }

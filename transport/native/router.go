@@ -15,8 +15,6 @@ const (
 	// bundleEvents and bundleBytes limit a bundle; a single message may be larger.
 	bundleEvents = 512
 	bundleBytes  = 63 << 10
-	// maxHops limits how often a message is forwarded between nodes because the chosen queue group members have left.
-	maxHops = 3
 )
 
 // router collects consecutive messages of one subject, and offers them as a bundle to the matching subscriptions. It is
@@ -312,17 +310,6 @@ func (r *router) offerGroups(members []*subscription, msgs []Msg, now int64) {
 		r.distribute(members[:n], msgs, now)
 		members = members[n:]
 	}
-}
-
-// offerForwarded delivers msgs from another node to one group, and returns those that no member accepted. It prefers the
-// local members, since the messages were sent here for them, and passes the rest on to other nodes.
-func (r *router) offerForwarded(members []*subscription, msgs []Msg, now int64) []Msg {
-	local := moveFirst(members, func(s *subscription) bool { return s.outlet == nil })
-	msgs = r.distribute(members[:local], msgs, now)
-	if r.hops >= maxHops {
-		return msgs
-	}
-	return r.distribute(members[local:], msgs, now)
 }
 
 // distribute offers msgs to the members of one group, and returns those that no member accepted. Members behind a
