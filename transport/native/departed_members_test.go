@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 	"time"
+	"unicode"
 
 	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery"
@@ -115,17 +116,21 @@ func withLateInterests(c *Config) {
 
 // Each of those nodes still believes that the others have members.
 func TestMessagesGetPastNodesWhoseMembersLeaveTogether(t *testing.T) {
-	for _, nodes := range []int{2, 3, 5} {
+	for _, order := range []string{"Abc", "aBc", "abC", "Abcdef", "abcDef", "fedcbA"} { // the capital's member stays
 		virtual.Test(t, func(t *testing.T) {
 			const messages = 1000
 			net := newNet(t, newGroup(t))
-			n1, n2 := net.start("n1"), net.start("n2")
+			n1 := net.start("n1")
+			var stays *testClient
 			var leaving []*testClient
-			for _, id := range numbers(nodes, "leaving%d") {
-				n := net.start(id, withLateInterests)
-				leaving = append(leaving, connect(t, n, slices.Repeat([]string{"job g"}, 20)...))
+			for _, letter := range order {
+				n := net.start(string(unicode.ToLower(letter)), withLateInterests)
+				if unicode.IsUpper(letter) {
+					stays = connect(t, n, "job g")
+				} else {
+					leaving = append(leaving, connect(t, n, slices.Repeat([]string{"job g"}, 20)...))
+				}
 			}
-			stays := connect(t, n2, "job g")
 			publisher := connect(t, n1)
 			time.Sleep(time.Second)
 
@@ -137,7 +142,7 @@ func TestMessagesGetPastNodesWhoseMembersLeaveTogether(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			if got := stays.countAll(); got != messages {
-				t.Errorf("past %d nodes, the member got %d of %d messages", nodes, got, messages)
+				t.Errorf("%s: the member got %d of %d messages", order, got, messages)
 			}
 		})
 	}
