@@ -148,6 +148,24 @@ func TestMessagesGetPastNodesWhoseMembersLeaveTogether(t *testing.T) {
 	}
 }
 
+func TestMessageIsPassedToAStalledNodeLast(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		net, at1 := newNet(t, newGroup(t)), new(stalls)
+		n1, n2, n3 := net.start("n1", at1.configure), net.start("n2"), net.start("n3")
+		stalled := connect(t, n2, "job g")
+		flowing := connect(t, n3, "job g")
+		at1.set(true)
+
+		twicePassed := envelope{subject: []byte("job"), group: []byte("g"), hops: 2}
+		if err := (&router{native: n1}).receive(0, twicePassed.appendBundle(nil, []Msg{{}})); err != nil {
+			t.Fatal(err)
+		}
+		if behindStall, other := stalled.count(), flowing.count(); behindStall != 0 || other != 1 {
+			t.Errorf("the members got %d and %d messages", behindStall, other)
+		}
+	})
+}
+
 func TestMessageDoesNotCircleOnceAllMembersHaveLeft(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		net := newNet(t, newGroup(t))
