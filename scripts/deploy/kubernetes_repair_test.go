@@ -122,7 +122,7 @@ func testWrongOrder(_ *testing.T, n *namespace) {
 	n.install()
 	survivors, lost := []string{"floe-0", "floe-1"}, []string{"floe-2"}
 	for topic, correct := range map[string]func(*namespace){
-		"startOver": func(n *namespace) { n.recoverWith(survivors, lost, ",startOver=true", newestFirst) },
+		"startOver": func(n *namespace) { n.recoverWith([]string{"floe-1", "floe-0"}, lost, ",startOver=true", newestFirst) },
 		"discardNewer": func(n *namespace) {
 			page := n.recoveryPage([]string{"floe-1"}, nil, ",discardNewer=true")
 			page.run("delete statefulset")
@@ -142,7 +142,13 @@ func testWrongOrder(_ *testing.T, n *namespace) {
 			n.mustFloe("floe-1", "topics")                       // so that its log has the entry, whichever pod leads
 			n.mustFloe("floe-2", "settings", "stop-wait", "off") // unlike a lost pod, it would wait for floe-0
 			n.recoverWith(survivors, lost, "", func(string) []string { return survivors })
-			n.awaitLog("floe-1", topic+"=true")
+			n.awaitLog("floe-1", "with startOver=true and floe-1 first in survivors, or with discardNewer=true")
+			patiently(t, func() error {
+				if status, err := n.floe("floe-0", "status"); !strings.Contains(status, "floe-1 had a later one") {
+					return fmt.Errorf("floe-0 does not report floe-1 (error: %v):\n%s", err, status)
+				}
+				return nil
+			})
 
 			correct(n)
 			n.awaitVoters(3)
