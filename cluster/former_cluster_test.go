@@ -10,6 +10,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
+	"floe/scripts/floetest/needs"
 )
 
 func checksFormerCluster(cfg *cluster.Config) {
@@ -250,6 +251,7 @@ func TestNewClusterStartsAtTheAddressOfARemovedVoter(t *testing.T) {
 }
 
 func TestOldNodesThatReturnAfterTheBootstrapStopNothing(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n := c.Nodes[0]

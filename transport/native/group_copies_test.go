@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery"
 )
@@ -151,6 +152,7 @@ func (c *groupCluster) wantNoDrop() {
 }
 
 func TestBacklogsDrainAtTheSpeedOfASlowLineAndDelayNoPlainMessage(t *testing.T) {
+	needs.Time(t)
 	for name, test := range map[string]struct{ groups, events, size int }{
 		"100 kB": {100, 6, 100_000},
 		"600 kB": {100, 1, 600_000},
@@ -210,6 +212,7 @@ func TestPlainFloodDoesNotKeepAGroupFromTheLine(t *testing.T) {
 }
 
 func TestDeliveringBacklogsWithAFullSpoolDropsNothing(t *testing.T) {
+	needs.Time(t)
 	for name, test := range map[string]struct{ at, line, connection int }{
 		"slow line":                  {at: 1, line: 100 * mbit},
 		"slow workers":               {at: 0, connection: 5 * mbit},
@@ -260,6 +263,7 @@ func (n *groupNode) fillSpool(t *testing.T) {
 }
 
 func TestWorkerGetsABatchOfAWholeWindowOverASlowLine(t *testing.T) {
+	needs.Time(t)
 	onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {
 		total := c.addBacklogs(1, 160, 100_000)
 		c.rate.Store(50 * mbit)
@@ -293,6 +297,7 @@ func TestQueueWithoutRoomHoldsUpNoOtherWorker(t *testing.T) {
 }
 
 func TestWorkerStandsInForOneWithoutRoomOnlyWithinItsShare(t *testing.T) {
+	needs.Time(t)
 	for name, test := range map[string]struct {
 		prefetch int
 		handle   handler

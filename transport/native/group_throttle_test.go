@@ -4,10 +4,12 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 )
 
 func TestEventsForOneBusyWorkerAreSentAboutOnce(t *testing.T) {
+	needs.Time(t)
 	for name, work := range map[string]time.Duration{"20 a second": 50 * time.Millisecond, "one in two seconds": 2 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			onEitherNode(t, 0, func(t *testing.T, c *groupCluster, at int) {

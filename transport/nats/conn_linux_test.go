@@ -11,6 +11,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/fakecluster"
+	"floe/scripts/floetest/needs"
 	"floe/transport/delivery"
 	"floe/transport/native"
 	"floe/transport/socket"
@@ -54,6 +55,7 @@ func TestUnackedSeesTheSendQueueOfACountedSocket(t *testing.T) {
 
 // Only a real socket lets a publisher's goroutine write for a subscriber.
 func TestPublisherDoesNotWaitForAConversion(t *testing.T) {
+	needs.Time(t)
 	n := &node{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t}
 	n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	n.loadSlice()

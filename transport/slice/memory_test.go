@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"floe/scripts/floetest/needs"
 	"floe/transport/ice/proto"
 )
 
@@ -33,6 +34,7 @@ func repeated(n int, item ...byte) []byte {
 }
 
 func TestDecodingAllocatesASmallMultipleOfTheEvent(t *testing.T) {
+	needs.Time(t)
 	defs := mustParse(t, largeTypes)
 	dst := make([]byte, 0, 16<<20)
 	for _, c := range []struct {
@@ -56,6 +58,7 @@ func TestDecodingAllocatesASmallMultipleOfTheEvent(t *testing.T) {
 }
 
 func TestEncodingAllocatesASmallMultipleOfTheJSON(t *testing.T) {
+	needs.Time(t)
 	defs := mustParse(t, largeTypes)
 	dst := make([]byte, 0, 16<<20)
 	for _, c := range []struct {

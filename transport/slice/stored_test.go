@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 )
 
 const anOperation = "interface I { void f(); }"
@@ -58,6 +59,7 @@ func TestPrepareNormalizesAndDropsFilesThatNothingIncludes(t *testing.T) {
 }
 
 func TestCompileAcceptsALargeProject(t *testing.T) {
+	needs.Time(t)
 	types := repeat(200, "struct S%d { string name; long time; double value%d; };\n")
 	sent := includedBy(150, "module Plant { module Types {"+types+"}; };")
 	for i := range sent.Files[1:] {
@@ -70,6 +72,7 @@ func TestCompileAcceptsALargeProject(t *testing.T) {
 }
 
 func TestCompileBoundsItsAllocationsWhateverMultipliesTheText(t *testing.T) {
+	needs.Time(t)
 	long := strings.Repeat("x", 900)
 	var choices []string
 	for i := range fsm.MaxSliceInterfaces {

@@ -15,6 +15,7 @@ import (
 
 	"floe/cluster/finding"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/ice/proto"
 )
@@ -94,6 +95,7 @@ func TestResultsAreSharedOnlyBetweenEqualEvents(t *testing.T) {
 }
 
 func TestSmallCacheReturnsNoOverwrittenEntry(t *testing.T) {
+	needs.Time(t)
 	s := newNode().load(definitions, "A").Session()
 	for round := range 2 { // each round fills the ring twice
 		for i := range 500 {
@@ -171,6 +173,7 @@ func liveHeap() int {
 }
 
 func TestStalledSubscribersHoldNoJSON(t *testing.T) {
+	needs.Time(t)
 	const subscribers, count = 10, 700_000
 	n := newNode().load(definitions, "A")
 	var stalled []*Large

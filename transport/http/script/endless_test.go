@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"floe/scripts/floetest/needs"
 )
 
 // repeated yields its byte without end.
@@ -18,6 +20,7 @@ func (b repeated) Read(p []byte) (int, error) {
 }
 
 func TestCommandWithoutAnEndStopsTheReader(t *testing.T) {
+	needs.Time(t)
 	for _, start := range []string{"", "/*"} {
 		r := NewReader(io.MultiReader(strings.NewReader(start), io.LimitReader(repeated(0), 2*maxCommand)))
 		if _, err := r.Next(); !errors.Is(err, errEndless) {
@@ -27,6 +30,7 @@ func TestCommandWithoutAnEndStopsTheReader(t *testing.T) {
 }
 
 func TestLongStreamOfCommandsIsNotEndless(t *testing.T) {
+	needs.Time(t)
 	for _, first := range []string{"topics\n", "\n"} {
 		blanks := func() io.Reader { return io.LimitReader(repeated(' '), maxCommand*2/3) }
 		r := NewReader(io.MultiReader(blanks(), strings.NewReader(first), blanks(), strings.NewReader("topics\n")))

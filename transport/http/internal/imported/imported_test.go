@@ -11,6 +11,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/http/internal/imported"
@@ -193,6 +194,7 @@ func TestBusyGraphDoesNotPreventTheChange(t *testing.T) {
 }
 
 func TestTakeOversThatExceedALogEntryGoFirst(t *testing.T) {
+	needs.Time(t)
 	const count = 9000
 	state := newCluster(grant("10.1.0.0/24", "T"))
 	for part := range count / 1000 {

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"floe/cmd/node/internal/cli/clitest"
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -56,6 +57,7 @@ func TestTopCountsEveryPublishAndNeverFalls(t *testing.T) {
 }
 
 func TestSingleSampleHasARateForEachOfManyTopics(t *testing.T) {
+	needs.Time(t)
 	_, address := clitest.StartNode(t, "--nats", "127.0.0.1:0")
 	names := make([]string, api.TopLimit+200)
 	for i := range names {
