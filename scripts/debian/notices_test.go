@@ -30,7 +30,8 @@ func checkNotices(t *testing.T, binary, notices string) {
 
 func TestNoticesCoverTheLinkedModules(t *testing.T) {
 	needs.Time(t)
-	const script = `cd ../.. && source scripts/build.sh && build_static v1.2.3 "$1" && licence_notices "$1"`
+	// The flags of build_static would compile every package again. TestPackage checks the notices of that build.
+	const script = `cd ../.. && source scripts/build.sh && go build -buildvcs=false -o "$1" ./cmd/node && licence_notices "$1"`
 	binary := filepath.Join(t.TempDir(), "floe")
 	checkNotices(t, binary, run(t, "bash", "-c", script, "bash", binary))
 }
