@@ -94,7 +94,7 @@ const (
 	// ([SetGroup]).
 	Version11 = 11
 
-	// Version12 is the cluster version of the release after v0.14.0. It adds:
+	// Version12 is the cluster version of v0.15.0. It adds:
 	//   - a [TakeOver] by a certificate from the address that has subscribed without one
 	//   - the mark of a worker's error in the answers between nodes; older nodes read it as a Nak, so it is used before the
 	//     cluster has this version
