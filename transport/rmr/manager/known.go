@@ -15,12 +15,42 @@ import (
 // and the alarm manager, request a table without being in any list, and rtmgr serves them.
 const platformPrefix = "service-ricplt-"
 
-// isKnown reports whether an app belongs to the RIC's platform, is in its inventory, or was added as a listener.
+// isKnown reports whether an app belongs to the RIC's platform, is in its inventory, or was added as a listener. The
+// host name of an inventory entry also covers the other processes of that host, as with rtmgr.
 func isKnown(v *fsm.View, name string, control []string) bool {
-	announced := func(endpoint string) bool { return isAnnounced(v, endpoint) }
+	announced := func(endpoint string) bool { return isAnnounced(v, endpoint) || isHostAnnounced(v, endpoint) }
 	listener := func(address string) bool { return slices.Contains(v.Listeners, address) }
 	endpoints := appaddr.Endpoints(fsm.App{Name: name, Control: control})
 	return strings.HasPrefix(name, platformPrefix) || slices.ContainsFunc(endpoints, announced) || slices.ContainsFunc(control, listener)
+}
+
+// isHostAnnounced reports whether an entry of the RIC inventory has the same short host name as endpoint.
+func isHostAnnounced(v *fsm.View, endpoint string) bool {
+	programs := v.Routes.Facts.Programs()
+	for _, separator := range []string{".", ":"} {
+		i, _ := slices.BinarySearch(programs, shortHostName(endpoint)+separator)
+		if i < len(programs) && haveSameHostName(programs[i], endpoint) {
+			return true
+		}
+	}
+	return false
+}
+
+// haveSameHostName reports whether two endpoints have host names that agree up to the first dot. A Service can be named
+// with or without its namespace and domain.
+func haveSameHostName(a, b string) bool {
+	name := shortHostName(a)
+	return name != "" && name == shortHostName(b)
+}
+
+// shortHostName returns an endpoint's host name up to the first dot. It returns "" for an IP address, because unrelated
+// programs share a machine.
+func shortHostName(endpoint string) string {
+	if !hasHostName(endpoint) {
+		return ""
+	}
+	name, _, _ := strings.Cut(appaddr.Host(endpoint), ".")
+	return name
 }
 
 // unwanted reports whether the session must forget its app instead of dialing it, as it may have restarted on its seed file.
@@ -61,7 +91,7 @@ func (m *Manager) wasUndeployed(v *fsm.View, a fsm.App) bool {
 	endpoints := appaddr.Endpoints(fsm.App{Name: a.Name, Control: a.Addresses()})
 	return seen || slices.ContainsFunc(v.Routes.Facts.Exceptions(), func(e derive.Exception) bool {
 		undeployment := e.Item.Kind == derive.XAppItem || e.State == derive.Orphaned
-		return undeployment && slices.Contains(endpoints, e.Item.Endpoint)
+		return undeployment && (slices.Contains(endpoints, e.Item.Endpoint) || haveSameHostName(a.Endpoint(), e.Item.Endpoint))
 	})
 }
 
@@ -122,7 +152,7 @@ func (m *Manager) codedWarnings() (all finding.List) {
 	}
 	if len(unregistered) > 0 {
 		all.Add(finding.Advice, "RMR applications that are not registered with appmgr got the platform's table in place of their "+
-			"seed files; register them, or set --rtg-known-only and restart them: "+brief.Join(unregistered, ", "))
+			"seed files; register them, or restart them with RMR_RTG_SVC=-1 to keep those files: "+brief.Join(unregistered, ", "))
 	}
 	m.reportIgnored(v, &all)
 	m.reportEnded(v, &all)

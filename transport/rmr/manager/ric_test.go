@@ -225,7 +225,7 @@ func TestUnregisteredAppThatIsServedIsNamedInARIC(t *testing.T) {
 		routed(t, a, 100, "a:1")
 		wantWarning(t, m, "")
 		g.must(t, configureRIC)
-		wantWarning(t, m, "--rtg-known-only and restart them: "+a.ID())
+		wantWarning(t, m, "restart them with RMR_RTG_SVC=-1 to keep those files: "+a.ID())
 		for _, op := range []fsm.Op{addE2T(a.ID()), inventory(derive.Change{Kind: derive.SetE2Ts}), addE2T("other:1")} {
 			g.must(t, op) // a process that was registered once does not depend on its seed file
 			time.Sleep(time.Second)
@@ -240,7 +240,7 @@ func TestUnregisteredAppThatIsServedIsNamedInARIC(t *testing.T) {
 		time.Sleep(time.Second)
 		g.must(t, addE2T("other:2"))
 		time.Sleep(time.Second)
-		wantWarning(t, m, "restart them: "+a.ID())
+		wantWarning(t, m, "keep those files: "+a.ID())
 		for ref := range m.undeployed.Range {
 			t.Errorf("%v is remembered after its restart", ref)
 		}

@@ -77,13 +77,20 @@ func (m *Manager) ignore(name string, r tableRequest) {
 	m.forgetPredecessor(v, name)
 }
 
-// forgetPredecessor forgets an unregistered xApp that has ended, now that its next process requests. Until then the record
+// forgetPredecessor forgets an app that has ended, now that the request of its next process is ignored. Until then the record
 // lets the status name an app that may only be cut off.
 func (m *Manager) forgetPredecessor(v *fsm.View, name string) {
-	if a, _ := v.App(name); m.cfg.isEndedXApp(v, a) {
-		op := fsm.ForgetApps{Apps: []fsm.AppRef{refOf(a)}, Reason: "it has restarted, and is not in the RIC inventory"}
-		m.spawn(func() { m.forget(name, op, m.cfg.Presence.Since()) })
+	a, _ := v.App(name)
+	if len(a.Vacated) == 0 {
+		return
 	}
+
+	op := fsm.ForgetApps{Apps: []fsm.AppRef{refOf(a)}, Reason: "it has restarted, and is not in the RIC inventory"}
+	m.spawn(func() {
+		if !m.isConnected(m.ctx, a) { // its host name may have led to it, before the resolver failed
+			m.forget(name, op, m.cfg.Presence.Since())
+		}
+	})
 }
 
 // ignoredRequests yields the kept requests, and drops those whose connections a session has taken.

@@ -284,3 +284,103 @@ func TestDefaultResolverAcceptsAnIPAddress(t *testing.T) {
 		t.Error("the app is ignored")
 	}
 }
+
+// secondProcess runs an app beside another in one pod, with its own ports.
+func secondProcess(c *rmrapp.Config) {
+	c.Listen = "10.0.0.1:4570"
+	c.Control = "10.0.0.1:4571"
+}
+
+func TestAppIsKnownByTheHostNameOfAnInventoryEntry(t *testing.T) {
+	for _, c := range []struct {
+		entry, name string
+		want        bool
+	}{
+		{entry: xAppService + ":4560", name: xAppService + ":4570", want: true},
+		{entry: xAppService + ":4560", name: xAppService + ":4570@10.0.0.1:4571", want: true},
+		{entry: xAppService + ":4560", name: xAppService + ".svc.cluster.local:4560", want: true},
+		{entry: xAppService + ":4560", name: "service-ricxapp-qp-rmr:4570", want: true},
+		{entry: "slice:4560", name: "slice.ricxapp:4570", want: true},
+		{entry: "slicer.ricxapp:4560", name: "slice.ricxapp:4560"},
+		{entry: "slice.ricxapp:4560", name: "slicer.ricxapp:4560"},
+		{entry: "10.0.0.1:4560", name: "10.0.0.1:4570"},
+		{entry: "10.0.0.1:4560", name: "10.0.0.2:4560"},
+		{entry: "10.0.0.1:4560", name: "10.ricxapp:4560"},
+		{entry: "[fd00::1]:4560", name: "[fd00::1]:4570"},
+	} {
+		g := newFakeNode(t)
+		for _, entry := range []string{c.entry, "a.ricxapp:4560", "slice-b.ricxapp:4560", "z.ricxapp:4560"} {
+			g.must(t, addE2T(entry))
+		}
+		if got := isKnown(g.View(), c.name, nil); got != c.want {
+			t.Errorf("with the entry %s, isKnown(%s) = %v", c.entry, c.name, got)
+		}
+	}
+}
+
+func TestSecondProcessOfARegisteredXAppIsServedAlsoAfterANodeRestart(t *testing.T) {
+	for name, mode := range map[string]func(*Config){"by default": withRICFlag, "known only": knownOnly} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g, m := serveRoutes(t, withRICFlag, mode)
+			g.must(t, addE2T(xAppService+":4560"))
+			second := startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"), secondProcess)
+			wantRoute(t, second, "a:1")
+			wantWarning(t, m, "")
+
+			m.halt()
+			serve(t, g, withRICFlag, mode)
+			wantChanges(t, g, second)
+		})
+	}
+}
+
+func TestSecondProcessOfAnUndeployedXAppIsForgottenWhenItEnds(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, m := serveRoutes(t, withRICFlag)
+		g.must(t, addE2T(xAppService+":4560"))
+		second := startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"), secondProcess)
+
+		g.must(t, inventory(derive.Change{Kind: derive.SetE2Ts}))
+		end(second)
+		wantStates(t, m)
+		wantWarning(t, m, "")
+	})
+}
+
+func TestEndedAppWhoseNextProcessIsIgnoredHasOneWarning(t *testing.T) {
+	for _, nextIP := range []string{"10.0.0.1", "10.0.0.2"} {
+		memnet.Run(t, nextIP, func(t *testing.T) {
+			g, m := serveRoutes(t)
+			first := startServed(t, m.address, onHost(t, "pod-qp", "10.0.0.1"))
+			g.must(t, configureRIC)
+			end(first)
+
+			startServed(t, m.address, onHost(t, "pod-qp", nextIP))
+			if got := m.Warnings(); len(got) != 1 || !strings.Contains(got[0], "listeners add pod-qp:4561)") {
+				t.Errorf("warnings %q, want only that of the ignored app", got)
+			}
+		})
+	}
+}
+
+func TestAppThatItsHostNameHasLedToOutlastsAnIgnoredNamesake(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var outage atomic.Bool
+		g, m := serveRoutes(t, withRICFlag, resolving("kpi", "10.0.0.1"), func(c *Config) {
+			c.Resolve = func(ctx context.Context, host string) ([]netip.Addr, error) {
+				if outage.Load() {
+					return resolveOnlyIPs(ctx, host)
+				}
+				return nil, nil
+			}
+		})
+		a := startServed(t, m.address, onHost(t, "kpi", "10.0.0.1"))
+		restartSidecar(t, a)
+		time.Sleep(time.Minute)
+		wantVacated(t, g, "kpi:4560", kpiAddress)
+
+		outage.Store(true)
+		wantRoute(t, startServed(t, m.address, onHost(t, "kpi", "10.0.0.2")), "")
+		wantChanges(t, g, a)
+	})
+}
