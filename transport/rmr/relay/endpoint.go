@@ -30,9 +30,12 @@ type endpoint struct {
 	backoff    wake.Backoff
 	retryDelay time.Duration // before the next connection attempt; 0 unless the last one failed
 	lastErr    error
-	lost       time.Time     // time of the last drop for lack of a connection; zeroed on connect
 	unacked    int           // the socket's unacknowledged bytes at the last noteReading
 	stop       chan struct{} // closed by retire
+
+	// Also guarded by outbox.mu, and valid while retryDelay is not 0.
+	restartDeadline time.Time // readingTime after the first of the consecutive failures
+	mayBeRestarting bool      // no attempt has failed since restartDeadline
 }
 
 func newEndpoint(r *Relay, id uint64, name string) *endpoint {
@@ -132,7 +135,6 @@ func (e *endpoint) attach(l *link) {
 	if ok {
 		e.link = l
 		e.overflow = QueueFull
-		e.lost = time.Time{}
 		e.dead.Store(false)
 		e.ours.Store(false)
 	}
@@ -149,7 +151,7 @@ func (e *endpoint) dialFailed(err error) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	first := e.retryDelay == 0
-	e.retryDelay = e.backoff.Next()
+	e.scheduleRetry()
 	ours := errors.As(err, new(*loopError))
 	wasOurs := e.ours.Swap(ours)
 	switch {
@@ -171,6 +173,21 @@ func (e *endpoint) dialFailed(err error) bool {
 		return false
 	}
 	return true
+}
+
+// scheduleRetry records a failed connection attempt, and sets the delay before the next one. If a link waits, an attempt is
+// made at restartDeadline, so that the link does not give up an application that has returned by then.
+func (e *endpoint) scheduleRetry() {
+	now := time.Now()
+	if e.retryDelay == 0 {
+		e.restartDeadline = now.Add(readingTime)
+	}
+	e.mayBeRestarting = now.Before(e.restartDeadline)
+
+	e.retryDelay = e.backoff.Next()
+	if e.mayBeRestarting && e.awaited {
+		e.retryDelay = min(e.retryDelay, e.restartDeadline.Sub(now))
+	}
 }
 
 // idle reports whether no message has been offered within IdleTimeout.
@@ -205,7 +222,7 @@ func (e *endpoint) broken(l *link, err error) {
 	if e.relay.clock.Load()-l.since >= int64(e.relay.cfg.Backoff) {
 		e.resetBackoff()
 	} else {
-		e.retryDelay = e.backoff.Next()
+		e.scheduleRetry()
 		e.dead.Store(true)
 	}
 	if e.counts.Queued > 0 || !e.idle() {

@@ -68,28 +68,57 @@ func testDeadMemberIsSkipped(t *testing.T) {
 	balanced(t, s)
 }
 
-// Problem reports a dead endpoint until it returns, or until nothing has been dropped for IdleTimeout.
-func TestProblemClearsAfterLossStops(t *testing.T) { memnet.Test(t, testProblemClearsAfterLossStops) }
+func TestLossAtAnUnreachableEndpointIsReportedForTenMinutes(t *testing.T) {
+	for name, returns := range map[string]bool{"it returns": true, "it stays away": false} {
+		memnet.Run(t, name, func(t *testing.T) {
+			n, dead := start(t, relay.Config{}), memnet.RefusingAddress(t)
+			n.load(t, "mse | 1 | -1 | "+dead)
+			send(t, newClient("s:1"), n.rmr, text(1, ""))
+			time.Sleep(30 * time.Second)
+			wantProblem(t, n, "because "+dead+" can't be reached: start the application")
 
-func testProblemClearsAfterLossStops(t *testing.T) {
-	lose := func(idle time.Duration) (*node, string) {
-		cfg, dead := quick(), memnet.RefusingAddress(t)
-		cfg.IdleTimeout = idle
-		n := start(t, cfg)
-		n.load(t, "mse | 1 | -1 | "+dead)
-		send(t, newClient("s:1"), n.rmr, text(1, ""))
-		eventually(t, "the message is dropped", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == 1 })
-		return n, dead
-	}
-	n, dead := lose(time.Hour)
-	if got := n.Stats().Problem(); !strings.Contains(got, "because "+dead+" can't be reached") {
-		t.Errorf("got %q", got)
-	}
-	rawAppAt(t, dead)
-	eventually(t, "the endpoint has recovered", func() bool { return n.Stats().Problem() == "" })
-	n, _ = lose(50 * time.Millisecond)
-	eventually(t, "the problem has expired", func() bool { return n.Stats().Problem() == "" })
+			if returns {
+				rawAppAt(t, dead)
+			}
+			time.Sleep(9 * time.Minute)
+			wantProblem(t, n, "in the last ten minutes because "+dead+" could not be reached")
 
+			time.Sleep(time.Minute)
+			wantProblem(t, n, "")
+		})
+	}
+}
+
+// The messages that fit the queue arrive, so no failed attempt drops any.
+func TestOverflowDuringTheLastBackoffIsReported(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		first := rawApp(t)
+		n := start(t, relay.Config{Queue: 1})
+		n.load(t, "mse | 1 | -1 | "+first.name)
+		sender := newClient("s:1")
+		send(t, sender, n.rmr, text(1, ""))
+		time.Sleep(5 * time.Second)
+
+		first.stop()
+		time.Sleep(time.Millisecond)
+		send(t, sender, n.rmr, text(1, "waits"))
+		send(t, sender, n.rmr, text(1, "dropped"))
+		rawAppAt(t, first.name).next(t)
+
+		wantProblem(t, n, first.name+" could not be reached")
+	})
+}
+
+// wantProblem checks that a node's problem contains want, or that there is none if want is empty.
+func wantProblem(t *testing.T, n *node, want string) {
+	t.Helper()
+	got := n.Stats().Problem()
+	if !strings.Contains(got, want) || want == "" && got != "" {
+		t.Errorf("problem %q, want %q", got, want)
+	}
+}
+
+func TestProblemAbbreviatesItsEndpoints(t *testing.T) {
 	var many relay.Stats
 	for i := range 100 {
 		many.Endpoints = append(many.Endpoints, relay.EndpointStats{Name: "a:" + strconv.Itoa(i), Losing: i > 0})
@@ -121,7 +150,7 @@ func testWithdrawnMemberIsSkipped(t *testing.T) {
 	receive(t, b)
 }
 
-// A message for an unreachable endpoint waits for the next connection attempt.
+// An application's message for an unreachable endpoint waits for the next connection attempt.
 func TestMessagesWaitForReconnect(t *testing.T) {
 	memnet.Test(t, testMessagesWaitForReconnect)
 }
@@ -133,10 +162,11 @@ func testMessagesWaitForReconnect(t *testing.T) {
 	n := start(t, cfg)
 	n.load(t, "mse | 1 | -1 | "+to)
 	began := time.Now()
-	_ = n.Send(new(text(1, "lost")))
+	sender := newClient("s:1")
+	send(t, sender, n.rmr, text(1, "lost"))
 	eventually(t, "the message is dropped", func() bool { return endpoint(n, to).Dropped[relay.DeadEndpoint] == 1 })
 	back := rawAppAt(t, to)
-	_ = n.Send(new(text(1, "waits")))
+	send(t, sender, n.rmr, text(1, "waits"))
 	if m := parse(t, back.next(t)); string(m.Payload) != "waits" || time.Since(began) != cfg.Backoff {
 		t.Errorf("got %q after %v, want the second message after %v", m.Payload, time.Since(began), cfg.Backoff)
 	}

@@ -43,6 +43,7 @@ type outbox struct {
 	used         int64           // time of the last put, on Relay.clock
 	progressed   int64           // when the peer last took data or the queue was last empty, on Relay.clock
 	overflowed   time.Time       // time of the last drop as QueueFull
+	lost         time.Time       // time of the last drop for lack of a connection
 	awaited      bool            // a link waits for room; see NoRoom
 }
 
@@ -96,6 +97,7 @@ func (o *outbox) put(frame []byte, traced *Copy) putResult {
 			o.relay.log.Warn("queue full, messages are dropped", "to", o.to)
 		}
 		if o.overflow == DeadEndpoint {
+			o.lost = time.Now()
 			return putUnreachable
 		}
 		o.overflowed = time.Now()

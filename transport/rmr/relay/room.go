@@ -9,11 +9,11 @@ import (
 )
 
 // A link from a topic keeps its own backlog, so its messages can wait instead of overflowing an endpoint's queue. They wait
-// only while no endpoint of their route has room, and one still reads. A slow endpoint thus delays no faster one, and a dead
-// or frozen one builds no backlog.
+// only while no endpoint of their route has room, and one still reads or may be restarting. A slow endpoint thus delays no
+// faster one, and a dead or frozen one builds no lasting backlog.
 
 // readingTime is how long an endpoint counts as reading after it last took data. TCP hides the progress of a slow reader
-// for seconds.
+// for seconds. An unreachable endpoint has the same time to restart.
 const readingTime = 10 * time.Second
 
 // NoRoom is the error of [Relay.Send] for a message that should be sent again later. It is not counted.
@@ -77,8 +77,8 @@ type intake int
 
 const (
 	hasRoom    intake = iota
-	catchingUp        // it has no room, and reads
-	notReading        // it is unreachable, or has no room and takes nothing
+	catchingUp        // it has no room, and reads or may be restarting
+	notReading        // it stays unreachable, or has no room and takes nothing
 )
 
 // intake rates the endpoint for a frame of the given size. e is nil if the endpoint has had no message yet.
@@ -91,7 +91,9 @@ func (e *endpoint) intake(size int) intake {
 	defer e.mu.Unlock()
 	switch {
 	case e.link == nil && e.retryDelay > 0:
-		return notReading
+		if !e.mayBeRestarting {
+			return notReading
+		}
 	case e.halfEmpty() && e.fits(size):
 		return hasRoom
 	case e.relay.clock.Load()-e.progressed > int64(readingTime):

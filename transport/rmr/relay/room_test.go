@@ -29,8 +29,10 @@ type pacedApp struct {
 }
 
 // readEvery starts an application that pauses after each message.
-func readEvery(t *testing.T, pause time.Duration) *pacedApp {
-	l := listen(t)
+func readEvery(t *testing.T, pause time.Duration) *pacedApp { return readFrom(t, listen(t), pause) }
+
+// readFrom is readEvery for the first connection of a listener.
+func readFrom(t *testing.T, l net.Listener, pause time.Duration) *pacedApp {
 	a := &pacedApp{address: l.Addr().String()}
 	var reading sync.WaitGroup
 	reading.Go(func() {
@@ -180,7 +182,7 @@ func TestSlowEndpointDelaysNoFasterOneAndItsLossIsReported(t *testing.T) {
 	})
 }
 
-func TestLinkWaitsForNoFrozenOrUnreachableEndpoint(t *testing.T) {
+func TestLinkWaitsOnlyTenSecondsForAFrozenOrUnreachableEndpoint(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n := start(t, relay.Config{})
 		n.load(t, "mse | 1000 | -1 | "+readEvery(t, time.Hour).address)
@@ -192,8 +194,91 @@ func TestLinkWaitsForNoFrozenOrUnreachableEndpoint(t *testing.T) {
 		}
 
 		n.load(t, "mse | 1000 | -1 | "+memnet.RefusingAddress(t))
-		if took := n.sendAsLink(t, burst, ""); took > 0 {
-			t.Errorf("an unreachable endpoint held the link up for %v", took)
+		n.sendAsLink(t, 1, "")
+		time.Sleep(time.Millisecond)
+		if took := n.sendAsLink(t, burst, ""); took < 9*time.Second || took > 11*time.Second {
+			t.Errorf("an unreachable endpoint held the link up for %v, want about 10s", took)
+		}
+		for range 30 { // each failed attempt empties the queue
+			time.Sleep(time.Second)
+			if took := n.sendAsLink(t, 10, ""); took > 0 {
+				t.Fatalf("a dead endpoint held the link up again, for %v", took)
+			}
+		}
+		wantProblem(t, n, "can't be reached")
+	})
+}
+
+// startAndEnd routes type 1000 to an application that ends after it has been quiet for a while. It returns its address.
+func (n *node) startAndEnd(t *testing.T, quiet time.Duration, otherGroups string) string {
+	a := rawApp(t)
+	n.load(t, "mse | 1000 | -1 | "+a.name+otherGroups)
+	n.sendAsLink(t, 1, "")
+	time.Sleep(quiet)
+
+	a.stop()
+	time.Sleep(time.Millisecond)
+	return a.name
+}
+
+func TestLinkKeepsItsBacklogForARestartingEndpoint(t *testing.T) {
+	const messages = 1000
+	for name, c := range map[string]struct{ quiet, down time.Duration }{
+		"quick restart":        {quiet: 2 * time.Second, down: time.Second / 2},
+		"slow restart":         {quiet: 2 * time.Second, down: 9500 * time.Millisecond},
+		"after a quiet period": {quiet: 30 * time.Second, down: 2 * time.Second},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			n := start(t, relay.Config{Queue: 10})
+			address := n.startAndEnd(t, c.quiet, "")
+
+			var link sync.WaitGroup
+			var took time.Duration
+			link.Go(func() { took = n.sendAsLink(t, messages, "") })
+			time.Sleep(c.down)
+			restarted := readFrom(t, listenAt(t, "tcp", address), 0)
+			link.Wait()
+			time.Sleep(time.Second)
+
+			if got := restarted.got.Load(); got != messages || took > 11*time.Second {
+				t.Errorf("%d of %d messages arrived after %v", got, messages, took)
+			}
+			wantProblem(t, n, "")
+		})
+	}
+}
+
+func TestRestartingEndpointDelaysNoOther(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, relay.Config{})
+		n.startAndEnd(t, 2*time.Second, ";"+readEvery(t, 0).address)
+
+		if took := n.sendAsLink(t, 100, ""); took > 0 {
+			t.Errorf("the link waited for %v", took)
+		}
+	})
+}
+
+func TestLinkGivesUpADeadApplicationBehindAProxy(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		proxy := listen(t)
+		var accepting sync.WaitGroup
+		defer accepting.Wait()
+		defer proxy.Close()
+		accepting.Go(func() {
+			for {
+				nc, err := proxy.Accept()
+				if err != nil {
+					return
+				}
+				_ = nc.Close()
+			}
+		})
+		n := start(t, relay.Config{Queue: 10})
+		n.load(t, "mse | 1000 | -1 | "+proxy.Addr().String())
+
+		if took := n.sendAsLink(t, burst, ""); took > 12*time.Second {
+			t.Errorf("the link waited for %v, want about 10s", took)
 		}
 	})
 }

@@ -42,9 +42,9 @@ type EndpointStats struct {
 	QueuedBytes int64
 	// Connected is true if there is a connection. Dead is true if groups skip the endpoint.
 	Connected, Dead bool
-	// Losing is true if messages were dropped within [Config.IdleTimeout] because the endpoint was unreachable, and it
-	// has not been reached since.
-	Losing bool
+	// Missed is true if messages were dropped within the last ten minutes because the endpoint was unreachable. Losing is
+	// true if, in addition, the attempts to connect still fail.
+	Missed, Losing bool
 	// Overflowed is true if its full queue dropped messages within the last ten minutes.
 	Overflowed bool
 	// LastError is the text of the last connection failure.
@@ -101,16 +101,18 @@ func (r *Relay) Stats() Stats {
 // maxNamed limits the endpoints that Problem names.
 const maxNamed = 3
 
-// overflowShown is how long a loss at a full queue is reported. It equals the time for lost events.
-const overflowShown = 10 * time.Minute
+// lossShown is how long a loss at an endpoint is reported. It equals the time for lost events.
+const lossShown = 10 * time.Minute
 
-// Problem returns a human-readable warning about the endpoints that this node cannot reach or whose queues overflowed, or ""
-// if there are none.
+// Problem returns a human-readable warning about the endpoints that have lost messages or need a detour, or "" if there
+// are none.
 func (s Stats) Problem() string {
-	var losing, overflowed, detoured, problems []string
+	var losing, missed, overflowed, detoured, problems []string
 	for _, e := range s.Endpoints {
 		if e.Losing {
 			losing = append(losing, e.Name)
+		} else if e.Missed {
+			missed = append(missed, e.Name)
 		}
 		if e.Overflowed {
 			overflowed = append(overflowed, e.Name)
@@ -122,6 +124,10 @@ func (s Stats) Problem() string {
 	if len(losing) > 0 {
 		problems = append(problems, "RMR messages were dropped recently because "+abbreviate(losing)+
 			" can't be reached: start the application, or change the routes")
+	}
+	if len(missed) > 0 {
+		problems = append(problems, "RMR messages were dropped in the last ten minutes because "+abbreviate(missed)+
+			" could not be reached: check that the application runs, and why it was down")
 	}
 	if len(overflowed) > 0 {
 		problems = append(problems, "RMR messages were dropped in the last ten minutes because "+abbreviate(overflowed)+
@@ -149,8 +155,9 @@ func (e *endpoint) stats() EndpointStats {
 	s := EndpointStats{Name: e.name, Counts: e.counts, QueuedBytes: e.bytes, Connected: e.link != nil}
 	s.Dead = e.dead.Load() || e.full.Load()
 	s.detoured = e.detour() != nil
-	s.Losing = time.Since(e.lost) < e.relay.cfg.IdleTimeout
-	s.Overflowed = time.Since(e.overflowed) < overflowShown
+	s.Missed = time.Since(e.lost) < lossShown
+	s.Losing = s.Missed && e.dead.Load()
+	s.Overflowed = time.Since(e.overflowed) < lossShown
 	if e.lastErr != nil {
 		s.LastError = e.lastErr.Error()
 	}
