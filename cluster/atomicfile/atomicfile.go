@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"floe/cluster/helddir"
 )
 
 // Replace durably creates or replaces the file at path with what write puts into a temporary file. That file has mode
@@ -32,6 +34,9 @@ func SyncDir(dir string) error {
 }
 
 func replace(path string, write, sync func(*os.File) error) error {
+	if err := helddir.Check(path); err != nil {
+		return err
+	}
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*.tmp")
 	if err != nil {
 		return withPath(path, err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/helddir"
 )
 
 // Aside is a kind of directory with files that were set aside. Only the operator deletes such a directory.
@@ -90,11 +91,11 @@ func FindAside(dirs ...string) map[string]Aside {
 // Move moves the named entries, in order, to a directory that it creates if necessary, and syncs both directories. It
 // stops at the first error, and returns the names that have moved.
 func Move(from, to string, names ...string) (moved []string, err error) {
-	if err := os.MkdirAll(to, 0o700); err != nil {
+	if err := helddir.MkdirAll(to, 0o700); err != nil {
 		return nil, err
 	}
 	for _, name := range names {
-		if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
+		if err := helddir.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
 			return moved, err
 		}
 		moved = append(moved, name)

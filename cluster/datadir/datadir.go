@@ -54,6 +54,7 @@ var table = []row{
 	{"witness.json", ofCluster},       // the other nodes' progress
 	{GossipKeys, ofCluster},           // the keyring, once it has changed
 	{"handover.json", ofCluster},      // which receivers wait for other nodes
+	{"stranded.json", ofCluster},      // the durable events of silent and former members
 	{"links.json", ofCluster},         // the nodes of other clusters that receive its links
 	{"pending-apps", ofCluster},       // RMR registrations that are not committed yet
 	{"durable-spool", ofSpool},        // which spool has durable events
@@ -95,6 +96,12 @@ func rowOf(name string) int {
 
 // Known reports whether the named entry has a row in the table.
 func Known(name string) bool { return rowOf(name) >= 0 }
+
+// HoldsData reports whether the named entry has data of a node, unlike the lock and what a new file system contains.
+func HoldsData(name string) bool {
+	i := rowOf(name)
+	return i >= 0 && table[i].takenBy != 0
+}
 
 // Takes reports whether op moves, copies or deletes the named entry.
 func (op Operation) Takes(name string) bool {

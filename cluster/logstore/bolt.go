@@ -12,6 +12,8 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
+
+	"floe/cluster/helddir"
 )
 
 const (
@@ -61,7 +63,7 @@ func createBolt(path string) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("create %s: %w", path, err), removeIfExists(tmp))
 	}
-	return os.Rename(tmp, path) // Open syncs the directory
+	return helddir.Rename(tmp, path) // Open syncs the directory
 }
 
 func openBolt(path string, opts *bbolt.Options) (*raftboltdb.BoltStore, error) {
@@ -90,7 +92,7 @@ func boltOptions() *bbolt.Options {
 // a panic in bbolt.
 func keepFile(file **os.File) func(string, int, os.FileMode) (*os.File, error) {
 	return func(name string, flag int, mode os.FileMode) (f *os.File, err error) {
-		f, err = os.OpenFile(name, flag, mode)
+		f, err = helddir.OpenFile(name, flag, mode)
 		*file = f
 		return f, err
 	}

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"go.etcd.io/bbolt"
+
+	"floe/cluster/helddir"
 )
 
 // bbolt never shrinks its file, and writes its free list with each commit. A log that was once large therefore slows
@@ -29,13 +30,17 @@ func worthCompacting(size, free int64) bool {
 // compact replaces the closed database at path with a copy without free pages. The old file stays until the copy is
 // complete and synced. It is still in place after any error except a *renameError.
 func compact(path string) error {
+	if err := helddir.Check(path); err != nil {
+		return err
+	}
+
 	tmp := path + tmpSuffix
 	err := copyDatabase(tmp, path)
 	if err == nil {
-		err = os.Rename(tmp, path)
+		err = helddir.Rename(tmp, path)
 	}
 	if err != nil {
-		_ = os.Remove(tmp) // on failure, the next start removes it
+		_ = helddir.Remove(tmp) // on failure, the next start removes it
 		return fmt.Errorf("compact %s: %w", path, err)
 	}
 	if err := SyncDir(filepath.Dir(path)); err != nil {
@@ -68,7 +73,7 @@ func copyDatabase(to, from string) error {
 }
 
 func removeIfExists(path string) error {
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := helddir.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

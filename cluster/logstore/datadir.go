@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"floe/cluster/datadir"
+	"floe/cluster/helddir"
 	"floe/cluster/internal/owner"
 )
 
@@ -50,7 +51,7 @@ type DirLock struct {
 
 // Lock locks dir until Release is called or the process exits. It returns a *LockedError if dir is already locked.
 func Lock(dir string) (*DirLock, error) {
-	f, err := os.OpenFile(filepath.Join(dir, datadir.Lock), os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := helddir.OpenFile(filepath.Join(dir, datadir.Lock), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("lock data directory %s: %w", dir, owner.Explain(dir, err))
 	}
@@ -146,7 +147,7 @@ func ProbeDir(dir string) error {
 }
 
 func makeDir(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := helddir.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("create data directory %s: %w", dir, err)
 	}
 	return SyncDir(filepath.Dir(filepath.Clean(dir)))
@@ -175,7 +176,7 @@ func checkOurs(dir string) error {
 }
 
 func checkWritable(dir string) error {
-	f, err := os.OpenFile(filepath.Join(dir, datadir.Lock), os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := helddir.OpenFile(filepath.Join(dir, datadir.Lock), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return fmt.Errorf("data directory %s can't be written: %w", dir, owner.Explain(dir, err))
 	}
@@ -186,7 +187,7 @@ func checkWritable(dir string) error {
 func Wipe(dir string) error {
 	var err error
 	for _, name := range datadir.Wipe.Names() {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
+		err = errors.Join(err, helddir.RemoveAll(filepath.Join(dir, name)))
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"floe/cluster/atomicfile"
 	"floe/cluster/datadir"
+	"floe/cluster/helddir"
 )
 
 // maxJSON is the most that is read from a JSON file, in bytes.
@@ -80,16 +81,16 @@ func writeChecksummed(path string, v checksummed) error {
 	}
 	tmp := path + tmpSuffix
 	if err := writeSynced(tmp, b); err != nil {
-		return errors.Join(err, os.Remove(tmp))
+		return errors.Join(err, helddir.Remove(tmp))
 	}
-	if err := os.Rename(tmp, path); err != nil {
+	if err := helddir.Rename(tmp, path); err != nil {
 		return err
 	}
 	return SyncDir(filepath.Dir(path))
 }
 
 func writeSynced(path string, b []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := helddir.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
+
+	"floe/cluster/helddir"
 )
 
 // sink writes one snapshot into a temporary directory, which Close renames.
@@ -43,10 +45,10 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 		k.meta = &snapshotMeta{SnapshotMeta: raft.SnapshotMeta{Version: version, ID: id, Index: index, Term: term,
 			Configuration: conf, ConfigurationIndex: confIndex}}
 		k.tmp = filepath.Join(s.dir, id+tmpSuffix)
-		if err := os.Mkdir(k.tmp, 0o700); err != nil {
+		if err := helddir.Mkdir(k.tmp, 0o700); err != nil {
 			return err
 		}
-		k.file, err = os.OpenFile(filepath.Join(k.tmp, stateFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		k.file, err = helddir.OpenFile(filepath.Join(k.tmp, stateFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		return err
 	})
 	if err != nil {
@@ -110,7 +112,7 @@ func (k *sink) finish() error {
 	if err := SyncDir(k.tmp); err != nil {
 		return err
 	}
-	if err := os.Rename(k.tmp, filepath.Join(k.store.dir, k.meta.ID)); err != nil {
+	if err := helddir.Rename(k.tmp, filepath.Join(k.store.dir, k.meta.ID)); err != nil {
 		return err
 	}
 	if err := SyncDir(k.store.dir); err != nil {
@@ -130,5 +132,5 @@ func (k *sink) Cancel() error {
 
 func (k *sink) discard() error {
 	k.file.Close() // may already be closed
-	return os.RemoveAll(k.tmp)
+	return helddir.RemoveAll(k.tmp)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"floe/cluster/datadir"
+	"floe/cluster/helddir"
 )
 
 const (
@@ -100,7 +101,7 @@ func (s *Snapshots) scan() error {
 		path := filepath.Join(s.dir, e.Name())
 		if strings.HasSuffix(e.Name(), tmpSuffix) {
 			s.log.Info("unfinished snapshot removed", "path", path)
-			if err := os.RemoveAll(path); err != nil {
+			if err := helddir.RemoveAll(path); err != nil {
 				return err
 			}
 			continue
@@ -294,10 +295,10 @@ func (s *Snapshots) trim(count int) error {
 // removeSnapshot renames before it deletes, so that a crash cannot leave a partial snapshot that looks corrupt.
 func removeSnapshot(path string) error {
 	tmp := path + tmpSuffix
-	if err := os.Rename(path, tmp); err != nil {
+	if err := helddir.Rename(path, tmp); err != nil {
 		return err
 	}
-	return os.RemoveAll(tmp)
+	return helddir.RemoveAll(tmp)
 }
 
 // newID returns an unused id. Ids are ordered by term, index and a counter, so they do not depend on the clock.

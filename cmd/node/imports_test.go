@@ -15,7 +15,7 @@ import (
 const (
 	state = " fsm topics/... routing/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
-	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/atomicfile cluster/finding cluster/wake cluster/presence transport/clients transport/resolve transport/standing transport/slice/... transport/typed "
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/atomicfile cluster/finding cluster/helddir cluster/wake cluster/presence transport/clients transport/resolve transport/standing transport/slice/... transport/typed "
 )
 
 // allowed lists the packages of this module that product code may import. A package
@@ -23,11 +23,11 @@ const (
 // Imports point one way: cmd/node, transport, cluster, fsm, then topics and routing.
 var allowed = map[string]string{
 	"cmd/node":          "cmd/node/internal/...",
-	"cmd/node/internal": state + "cluster cluster/atomicfile cluster/datadir cluster/finding cluster/logstore cluster/wake cluster/presence transport/... cmd/node/internal/...",
+	"cmd/node/internal": state + "cluster cluster/atomicfile cluster/datadir cluster/finding cluster/helddir cluster/logstore cluster/wake cluster/presence transport/... cmd/node/internal/...",
 
 	"cmd/node/internal/cli/clitest": "cmd/node/internal/cli/command transport/... scripts/floetest/...", // only tests import it
 
-	"transport/certs":        "fsm topics topics/access cluster/atomicfile transport/resolve",
+	"transport/certs":        "fsm topics topics/access cluster/atomicfile cluster/helddir transport/resolve",
 	"transport/delivery":     state + support + "transport/delivery/internal/...",
 	"transport/federation":   state,
 	"transport/http":         state + support + "cluster transport/http/... transport/certs transport/delivery transport/federation transport/routeload",
@@ -39,7 +39,7 @@ var allowed = map[string]string{
 	"transport/ice/internal": support,
 	"transport/ice/proto":    "",
 	"transport/ice/server":   support + "topics/access transport/certs transport/ice/internal/...",
-	"transport/internal":     "transport/internal/... transport/seldom cluster/atomicfile cluster/wake",
+	"transport/internal":     "transport/internal/... transport/seldom cluster/atomicfile cluster/helddir cluster/wake",
 	"transport/native":       state + support + "transport/delivery",
 	"transport/nats":         state + support + "transport/certs transport/delivery transport/native",
 	"transport/nbi":          state + support + "transport/nbi/internal/...",
@@ -62,11 +62,11 @@ var allowed = map[string]string{
 	"transport/internal/icelink": "topics transport/ice/proto",
 	"transport/internal/proxies": "transport/ice/proto",
 
-	"cluster":             "fsm cluster/atomicfile cluster/datadir cluster/finding cluster/logstore cluster/wake cluster/internal/...",
+	"cluster":             "fsm cluster/atomicfile cluster/datadir cluster/finding cluster/helddir cluster/logstore cluster/wake cluster/internal/...",
 	"cluster/clustertest": "cluster cluster/logstore/...",
-	"cluster/datadir":     "cluster/atomicfile",
+	"cluster/datadir":     "cluster/atomicfile cluster/helddir",
 	"cluster/finding":     "",
-	"cluster/logstore":    "cluster/atomicfile cluster/datadir cluster/logstore cluster/wake cluster/internal/advice cluster/internal/owner",
+	"cluster/logstore":    "cluster/atomicfile cluster/datadir cluster/helddir cluster/logstore cluster/wake cluster/internal/advice cluster/internal/owner",
 
 	"cluster/internal/raftnet/rafttest": "fsm cluster/internal/raftnet scripts/floetest/memnet", // only tests import it
 

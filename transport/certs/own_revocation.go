@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/helddir"
 	"floe/fsm"
 )
 
@@ -166,7 +167,7 @@ func (s *Source) forgetRevocation() {
 	if watcher == nil {
 		return
 	}
-	if err := os.Remove(watcher.file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := helddir.Remove(watcher.file); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.log.Warn("cannot delete the record of a former certificate's revocation", "error", err)
 	}
 	if s.Revoked() != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/helddir"
 	"floe/cluster/wake"
 )
 
@@ -84,6 +85,10 @@ func readWithdrawal(dir string) (w withdrawal, ok bool) {
 // may be the reason why the node has missed w.
 func writeWithdrawal(dir string, w withdrawal) error {
 	path := filepath.Join(dir, withdrawalFile)
+	if err := helddir.Check(path); err != nil {
+		return err
+	}
+
 	record := fmt.Appendf(nil, withdrawalFormat, w.cluster, w.index)
 	_ = os.WriteFile(path, record, 0o600) // the durable write reports any lasting error
 	return atomicfile.Write(path, record)
@@ -143,7 +148,7 @@ func (m *Monitor) stayOutdated(ctx context.Context) {
 	m.Problems.Set("withdrawal", "")
 	m.withdrawals.outdated.Store(nil)
 	m.Life.ConditionChanged()
-	_ = os.Remove(filepath.Join(m.Dir, withdrawalFile)) // a file that stays has no effect any more
+	_ = helddir.Remove(filepath.Join(m.Dir, withdrawalFile)) // a file that stays has no effect any more
 }
 
 // awaitWithdrawal waits until this node has applied w or ctx is done. If the time for that runs out, it returns the cause.

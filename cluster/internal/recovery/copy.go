@@ -2,10 +2,10 @@ package recovery
 
 import (
 	"errors"
-	"os"
 	"time"
 
 	"floe/cluster/datadir"
+	"floe/cluster/helddir"
 	"floe/cluster/logstore"
 )
 
@@ -14,16 +14,16 @@ import (
 func CopyState(dir string, kind datadir.Aside, now time.Time) (string, error) {
 	to := kind.Path(dir, now)
 	tmp := to + ".tmp"
-	if err := os.RemoveAll(tmp); err != nil { // left by an attempt that was interrupted in the same second
+	if err := helddir.RemoveAll(tmp); err != nil { // left by an attempt that was interrupted in the same second
 		return "", err
 	}
 
 	err := copyDir(dir, tmp, datadir.Copy.Takes)
 	if err == nil {
-		err = os.Rename(tmp, to)
+		err = helddir.Rename(tmp, to)
 	}
 	if err != nil {
-		return "", errors.Join(err, os.RemoveAll(tmp))
+		return "", errors.Join(err, helddir.RemoveAll(tmp))
 	}
 	return to, logstore.SyncDir(dir)
 }

@@ -11,6 +11,7 @@ import (
 
 	"floe/cluster/atomicfile"
 	"floe/cluster/datadir"
+	"floe/cluster/helddir"
 	"floe/cluster/internal/owner"
 	"floe/cluster/logstore"
 	"floe/fsm"
@@ -157,4 +158,4 @@ func readStateFile(path string) (*fsm.View, error) {
 }
 
 // DropRestored deletes the restored state, once the node is in a cluster.
-func DropRestored(dir string) error { return os.Remove(filepath.Join(dir, restoredFile)) }
+func DropRestored(dir string) error { return helddir.Remove(filepath.Join(dir, restoredFile)) }

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/helddir"
 )
 
 // Dir is the directory of those files. It is safe for concurrent use. Path, Files and Bytes do not touch the disk.
@@ -90,7 +91,7 @@ func (d *Dir) Load() error {
 	entries, err := os.ReadDir(d.path)
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), ".jsonl.tmp") {
-			_ = os.Remove(filepath.Join(d.path, e.Name())) // left by a crash in replace; the original is complete
+			_ = helddir.Remove(filepath.Join(d.path, e.Name())) // left by a crash in replace; the original is complete
 		}
 		if filepath.Ext(e.Name()) == ".jsonl" {
 			_, _ = d.refresh(filepath.Join(d.path, e.Name())) // a file that cannot be read is listed too
@@ -223,7 +224,7 @@ func (d *Dir) Append(path string, line []byte) error {
 	d.changing.Lock()
 	defer d.changing.Unlock()
 	events := bytes.Count(line, newline)
-	if err := os.MkdirAll(d.path, 0o700); err != nil {
+	if err := helddir.MkdirAll(d.path, 0o700); err != nil {
 		return err
 	}
 	f, err := d.refresh(path)
@@ -236,7 +237,7 @@ func (d *Dir) Append(path string, line []byte) error {
 	if f.unterminated {
 		line = slices.Concat(newline, line)
 	}
-	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	out, err := helddir.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}

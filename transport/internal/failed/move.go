@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"floe/cluster/helddir"
 )
 
 // pieceBytes is the size from which Move sends the lines that it has read.
@@ -124,16 +126,16 @@ func (d *Dir) removePrefix(path string, sent prefix) error {
 
 // replace changes the content of a file atomically. A crash may bring the old content back.
 func replace(path string, content io.Reader) error {
-	out, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	out, err := helddir.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(out.Name())
+	defer helddir.Remove(out.Name())
 	_, err = io.Copy(out, content)
 	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
 		return err
 	}
-	return os.Rename(out.Name(), path)
+	return helddir.Rename(out.Name(), path)
 }
 
 func (d *Dir) removeUnchanged(f File) error {
@@ -142,7 +144,7 @@ func (d *Dir) removeUnchanged(f File) error {
 	if now, err := d.refresh(f.Path); err != nil || now != f {
 		return errors.Join(errChanged, err)
 	}
-	if err := os.Remove(f.Path); err != nil {
+	if err := helddir.Remove(f.Path); err != nil {
 		return err
 	}
 	d.record(File{Path: f.Path})

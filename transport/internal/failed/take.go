@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/helddir"
 )
 
 // ErrGone means that a [Span] no longer describes a file.
@@ -129,7 +130,7 @@ func (d *Dir) removeTaken(r *Reader, taken Taken) error {
 		return err
 	}
 	if taken.Bytes == f.intact {
-		if err := os.Remove(f.Path); err != nil {
+		if err := helddir.Remove(f.Path); err != nil {
 			return err
 		}
 		d.record(File{Path: f.Path})

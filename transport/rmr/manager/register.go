@@ -16,6 +16,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/helddir"
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/transport/internal/appaddr"
@@ -175,12 +176,12 @@ func (m *Manager) keepPending(ctx context.Context, p pending, stored func()) {
 	stored()
 	<-ctx.Done()
 	if m.ctx.Err() == nil {
-		_ = os.Remove(path) // if this fails, the next start removes the file
+		_ = helddir.Remove(path) // if this fails, the next start removes the file
 	}
 }
 
 func (p pending) write(dir string) (path string, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := helddir.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
 	f, err := os.CreateTemp(dir, "*.json")
@@ -223,7 +224,7 @@ func (m *Manager) resumePending(ctx context.Context) {
 				return
 			}
 		}
-		_ = os.Remove(path) // if this fails, the next start commits it again, which is harmless
+		_ = helddir.Remove(path) // if this fails, the next start commits it again, which is harmless
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"floe/cluster/helddir"
 	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
@@ -61,7 +62,7 @@ func (l *Launch) recordAddress(node server.Info) (io.Closer, error) {
 	if bound, err := netip.ParseAddrPort(first); err == nil && bound.Addr().IsLoopback() {
 		address = bound.String() // it cannot be reached at the --advertise address
 	}
-	f, err := os.OpenFile(filepath.Join(l.Config.DataDir, addressFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := helddir.OpenFile(filepath.Join(l.Config.DataDir, addressFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -39,6 +39,7 @@ func (n *Node) openBudget() error {
 	if err := n.setAsideReplacedSpool(dir); err != nil {
 		return fmt.Errorf("--spool-dir: %w", err)
 	}
+	n.holdSpool(dir)
 
 	memory := queueMemory(o.QueueMemory, memlimit.FromCgroup)
 	warnOfLargeBudget(memory, memlimit.FromCgroup, n.log)

@@ -12,10 +12,17 @@ import (
 	"al.essio.dev/pkg/shellescape"
 
 	"floe/cluster/datadir"
+	"floe/cluster/helddir"
 )
 
 // spoolsFile lists, one to a line, the spool directories that --spool-dir has given a node outside its data directory.
 const spoolsFile = "spool-dirs"
+
+// The entries of a spool that list its backlogs, and hold its failed events.
+const (
+	manifestEntry = "manifest"
+	failedEntry   = "failed"
+)
 
 // formerSpools are the spool directories that a node has used before, and that may still hold backlogs or failed events.
 type formerSpools []string
@@ -62,7 +69,7 @@ func SpoolsWithBacklogs(data string) []string {
 }
 
 func appendLine(path, line string) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	f, err := helddir.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
@@ -72,7 +79,7 @@ func appendLine(path, line string) error {
 
 func holdsEvents(spool string) bool { return holdsBacklogs(spool) || holdsFailedEvents(spool) }
 
-func failedDir(spool string) string { return filepath.Join(spool, "failed") }
+func failedDir(spool string) string { return filepath.Join(spool, failedEntry) }
 
 func holdsFailedEvents(spool string) bool {
 	files, _ := os.ReadDir(failedDir(spool)) // most spools have no such directory
@@ -83,7 +90,7 @@ func holdsFailedEvents(spool string) bool {
 }
 
 func holdsBacklogs(spool string) bool {
-	_, err := os.Stat(filepath.Join(spool, "manifest"))
+	_, err := os.Stat(filepath.Join(spool, manifestEntry))
 	return err == nil
 }
 

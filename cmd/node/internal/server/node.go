@@ -82,6 +82,7 @@ type Node struct {
 	starting    *http.Starting // serves the HTTP listeners, even before the data is loaded
 	httpResults []chan error   // the result of serving each HTTP listener
 
+	held         heldDirs
 	spool        string // the directory of the current spool
 	setAside     atomic.Pointer[map[string]datadir.Aside]
 	formerSpools formerSpools
@@ -118,7 +119,7 @@ func New(c Config) (*Node, error) {
 	n.denials = newDenials(n.audit)
 	n.gate = newGate(n.log.Named("access"))
 	for _, step := range []func() error{
-		n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makePresence,
+		n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.holdDataDir, n.openCluster, n.makePresence,
 		n.makeFederation, n.openBudget,
 		n.makeDelivery, n.makeHandover, n.makeIce, n.makeNative, n.makeConverter, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
 		n.makeKeeper, n.makeStatus, n.makeHTTP,
@@ -207,6 +208,7 @@ func (n *Node) abandon() {
 		_ = n.cluster.Close()
 		n.restoreSpoolOwner()
 	}
+	n.held.release()
 	if n.starting != nil {
 		n.starting.Close()
 	}

@@ -127,6 +127,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	n.cluster.StopBy(deadline)
 	core.end()
 	n.restoreSpoolOwner()
+	n.held.release()
 	if portErr := n.port.Shutdown(limit); portErr != nil {
 		n.log.Warn("peer port shutdown timed out", "error", portErr)
 	}

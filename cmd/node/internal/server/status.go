@@ -37,6 +37,7 @@ func (n *Node) makeStatus() error {
 	s.addMixed("the NATS subscriptions", n.nats.Findings)
 	s.addMixed("the conversions to JSON", n.converter.Findings)
 	s.add("the node's condition", finding.Node, n.standing.problems)
+	s.add("the data directory", finding.Node, n.dataDirProblems)
 	s.add("the events from before the start", finding.EventsLost, n.heldDrops.problems)
 	s.add("the publishers with the role read", finding.EventsLost, n.denials.problems)
 	s.add("the events of former members", finding.EventsStranded, n.handover.Problems)

@@ -21,6 +21,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/helddir"
 	"floe/cluster/logstore"
 	"floe/cluster/wake"
 	"floe/fsm"
@@ -119,7 +120,7 @@ func read(dir string) (r request, err error) {
 
 // remove is durable, because a request that reappeared could bring back a revoked token.
 func remove(dir string) error {
-	return errors.Join(os.Remove(filepath.Join(dir, fileName)), logstore.SyncDir(dir))
+	return errors.Join(helddir.Remove(filepath.Join(dir, fileName)), logstore.SyncDir(dir))
 }
 
 func write(dir string, r request) error {

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+
+	"floe/cluster/helddir"
 )
 
 // FS is the directory of a spool. It is safe for concurrent use. A crash may undo any change of a file until File.Sync,
@@ -65,7 +67,7 @@ func (d *dir) Path(name string) string { return filepath.Join(d.path, name) }
 func (d *dir) Lock() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch err := os.Mkdir(d.path, 0o700); {
+	switch err := helddir.Mkdir(d.path, 0o700); {
 	case err == nil:
 		d.unlock() // an existing lock is on a directory that was deleted
 		if err := syncPath(filepath.Dir(d.path)); err != nil {
@@ -122,6 +124,10 @@ func (d *dir) List() (map[string]int64, error) {
 // Open avoids os.OpenFile, whose attempt to add the file to the poller costs several system calls per write and sync.
 func (d *dir) Open(name string, flag int) (File, error) {
 	path := d.Path(name)
+	if err := helddir.Check(path); err != nil {
+		return nil, err
+	}
+
 	for {
 		switch fd, err := syscall.Open(path, flag|syscall.O_CLOEXEC, 0o600); {
 		case err == nil:
@@ -134,14 +140,14 @@ func (d *dir) Open(name string, flag int) (File, error) {
 
 func (d *dir) Rename(from, to string) error {
 	if parent := filepath.Dir(to); parent != "." {
-		if err := os.MkdirAll(d.Path(parent), 0o700); err != nil {
+		if err := helddir.MkdirAll(d.Path(parent), 0o700); err != nil {
 			return err
 		}
 	}
-	return os.Rename(d.Path(from), d.Path(to))
+	return helddir.Rename(d.Path(from), d.Path(to))
 }
 
-func (d *dir) Remove(name string) error { return os.Remove(d.Path(name)) }
+func (d *dir) Remove(name string) error { return helddir.Remove(d.Path(name)) }
 
 // SyncDir needs no new descriptor, so that the manifest can be deleted when the process has run out of them.
 func (d *dir) SyncDir() error {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/helddir"
 )
 
 // Twinned is a spool's directory whose marker (see markerName) has a twin outside it. The twin holds the directory's name,
@@ -85,7 +86,7 @@ func (d Twinned) write() error {
 }
 
 func (d Twinned) erase() error {
-	if err := os.Remove(d.Twin); !errors.Is(err, fs.ErrNotExist) {
+	if err := helddir.Remove(d.Twin); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/helddir"
 )
 
 // orderFile is the content of Config.OrderFile, which exists only while a backlog is split. Its loss costs no events.
@@ -74,7 +75,7 @@ func (o *order) hold() {
 
 func (f orderFile) write(path string) error {
 	if len(f.After)+len(f.Givers) == 0 {
-		return os.RemoveAll(path)
+		return helddir.RemoveAll(path)
 	}
 	return atomicfile.Replace(path, func(file *os.File) error { return json.NewEncoder(file).Encode(f) })
 }
