@@ -18,6 +18,7 @@ func (n *Node) makeHandover() error {
 		Cluster: n.cluster, Store: n.hub, Standing: &n.standing, MayRejoin: n.cluster.MayRejoin, Room: n.backlogRoom,
 		NoSpool: n.options.SpoolBytes == 0, NoState: n.cluster.Identity().ClusterID == "", Log: n.log.Named("delivery"),
 		OrderFile: filepath.Join(n.options.DataDir, "handover.json"), IsReplica: IsReplica,
+		StrandedFile: filepath.Join(n.options.DataDir, "stranded.json"),
 	})
 	n.counter = &discard.Counter{Peers: n.cluster, Others: n.others, Local: n.hub.Queued, LocalOutlasting: n.hub.Outlasting,
 		HadBacklog: n.handover.HadBacklog}

@@ -123,11 +123,12 @@ func (n *node) restart() {
 	n.handlers, n.held, n.passed = map[string]cluster.Handler{}, false, 0
 	n.service = New(Config{
 		Cluster: n, Store: n, Log: hclog.New(&hclog.LoggerOptions{Output: &n.log, Mutex: &n.mu}),
-		OrderFile: filepath.Join(n.dir, n.id),
-		Standing:  standingOf{node: n},
-		MayRejoin: func() (yes bool) { n.locked(func() { yes = n.mayRejoin }); return yes },
-		Room:      func(context.Context) (int64, error) { return n.room, n.readErr },
-		IsReplica: func(fsm.Member) bool { return false },
+		OrderFile:    filepath.Join(n.dir, n.id),
+		StrandedFile: filepath.Join(n.dir, n.id+".stranded"),
+		Standing:     standingOf{node: n},
+		MayRejoin:    func() (yes bool) { n.locked(func() { yes = n.mayRejoin }); return yes },
+		Room:         func(context.Context) (int64, error) { return n.room, n.readErr },
+		IsReplica:    func(fsm.Member) bool { return false },
 	})
 }
 

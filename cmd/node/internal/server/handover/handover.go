@@ -70,7 +70,9 @@ type Config struct {
 	Room func(ctx context.Context) (int64, error)
 	// OrderFile is where the node records which receivers wait for other nodes.
 	OrderFile string
-	NoSpool   bool
+	// StrandedFile is where it keeps the reports of other nodes' stranded events.
+	StrandedFile string
+	NoSpool      bool
 	// NoState is set if the node has started without being in a cluster.
 	NoState bool
 	// IsReplica reports whether a member is an IceStorm replica, which rejoins by itself from a directory that was replaced.
@@ -88,6 +90,9 @@ type Service struct {
 	emptyRun string // see report
 
 	giving sync.Mutex
+
+	saving sync.Mutex   // held while Config.StrandedFile is written
+	saved  strandedFile // its content
 
 	mu       sync.Mutex
 	progress api.Handover // of this node; own fills in the rest
@@ -108,6 +113,7 @@ func New(c Config) *Service {
 	if c.NoState && s.own().Remaining == 0 {
 		s.emptyRun = rand.Text()
 	}
+	s.loadStranded()
 	reportMethod.Handle(c.Cluster, s.serveReport)
 	lookupMethod.Serve(c.Cluster, func(_ context.Context, node string) *report { return s.known(node) })
 	failedMethod.Handle(c.Cluster, s.serveFailed)

@@ -48,6 +48,7 @@ type record struct {
 	departed time.Time // when the node was first seen not to be a member after this report, or zero
 	logged   bool
 	emptyRun string
+	loaded   bool // it is from the previous process, and another voter may have a newer one
 }
 
 func (r *record) report() *report {
@@ -66,6 +67,8 @@ func (s *Service) Report(ctx context.Context) error {
 	for repeats := 0; wake.After(ctx, reportInterval); repeats++ {
 		s.review()
 		s.lookUpUnreported(ctx)
+		s.refreshLoaded(ctx)
+		s.saveStranded()
 		h, voters := s.own(), s.voters()
 		busy := h.Remaining > 0 || h.State == api.HandoverRunning
 		if news := busy || !reflect.DeepEqual(h, last); news && len(voters) > 0 {
@@ -76,6 +79,7 @@ func (s *Service) Report(ctx context.Context) error {
 			pending = slices.DeleteFunc(pending, func(id string) bool { return failed[id] == nil })
 		}
 	}
+	s.saveStranded()
 	if h := s.own(); h.Remaining+h.Moved+last.Remaining > 0 {
 		if h.State == api.HandoverIdle { // the voters need not wait for its silence
 			h.State = api.HandoverSilent

@@ -26,7 +26,7 @@ func (r *record) harmful() bool {
 }
 
 // Problems describes the events that former members have stranded. Only voters get reports, so any other node's record
-// may be outdated. The reports are kept only in memory, so the problem ends once all voters have restarted.
+// may be outdated.
 func (s *Service) Problems() (problems []string) {
 	if !slices.Contains(s.config.Cluster.View().Servers, fsm.Server{ID: s.config.Cluster.ID(), Voter: true}) {
 		return nil
