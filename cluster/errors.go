@@ -176,6 +176,10 @@ func (e *OtherCluster) Error() string {
 			e.Address, e.Theirs, e.Ours, advice.MoveAside, shellescape.Quote(e.Address),
 			advice.UndoRecovery("the old node with the newest state"))
 	}
+	if lifecycle.RecoveredApart(e.Ours, e.Theirs) {
+		return node + fmt.Sprintf("it and the node at %s were recovered with different lists of members (groups %s and %s); "+
+			"nothing was changed. %s", e.Address, e.Ours, e.Theirs, advice.RecoverTogether)
+	}
 	return node + fmt.Sprintf("belongs to cluster %s, but %s belongs to cluster %s; nothing was changed. "+
 		"Use --join with members of its own cluster; if those have started without their data, stop them all and bring it back. "+
 		"To join the other, first %s",

@@ -108,12 +108,20 @@ func (r *Restore) Close() error { return r.lock.Release() }
 // HoldsRestored reports whether a data directory has a restored state with which its node has not entered a cluster yet.
 func HoldsRestored(dir string) bool { return recovery.HasRestored(dir) }
 
+// unnamedBackup stands for a backup that was restored into running nodes, whose state does not record which one it was.
+const unnamedBackup = "a backup"
+
 // fromBackup returns the value of discovery.Hello.Backup.
 func (n *Node) fromBackup() string {
 	if restored := n.restored.Load(); restored != nil {
 		return restored.FromBackup
 	}
-	return n.state.View().FromBackup
+
+	view := n.state.View()
+	if view.FromBackup == "" && view.WasRestored() {
+		return unnamedBackup
+	}
+	return view.FromBackup
 }
 
 // installRestored makes the restored state the first snapshot of the cluster that this node is about to bootstrap.

@@ -224,6 +224,9 @@ func (n *Node) recordedFindings() finding.List {
 	if text := n.peers.DisplacedMajority(); text != "" {
 		found["displaced"] = finding.Finding{Code: finding.Membership, Text: text}
 	}
+	if text := n.joiner.RivalProblem(); text != "" {
+		found["rival"] = finding.Finding{Code: finding.Membership, Text: text}
+	}
 	if text := n.survivorProblem(); text != "" {
 		found["survivor"] = finding.Finding{Code: finding.Membership, Text: text}
 	}

@@ -51,6 +51,9 @@ func (r Recency) rank() []uint64 {
 	return []uint64{min(max(changed, r.Narrowed), 1), related, changed, r.Narrowed, r.Index}
 }
 
+// WasRestored reports whether the state comes from a backup of another cluster, by a restore into stopped or running nodes.
+func (v *View) WasRestored() bool { return v.FromBackup != "" || v.Graph.Serial() >= idGap }
+
 // recencyOf dates a state that backup replaces.
 func recencyOf(old, backup *View) Recency {
 	r := old.Restoration.Kept
@@ -58,8 +61,7 @@ func recencyOf(old, backup *View) Recency {
 		return r
 	}
 	r.Index = old.Index + old.Shift
-	wasRestored := old.FromBackup != "" || old.Graph.Serial() >= idGap
-	r.Related = old.ClusterID == backup.ClusterID || wasRestored
+	r.Related = old.ClusterID == backup.ClusterID || old.WasRestored()
 	r.Changed = max(r.Changed, old.accessChangedAt)
 	if old.Access.Narrowed != 0 {
 		r.Narrowed = old.Access.Narrowed + old.Shift

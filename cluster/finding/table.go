@@ -62,7 +62,7 @@ var table = []Entry{
 	},
 	{
 		Code:    Membership,
-		Meaning: "The cluster has shrunk below three voters, another cluster has replaced it, or a restored node is alone.",
+		Meaning: "The cluster has shrunk below three voters, another cluster has replaced it or has a member at a node's address, or a restored node is alone.",
 		Risk:    "The next failure can cost the quorum, or clients use two separate clusters.",
 		Remedy:  "Run `floe status`. Add nodes with `floe join`, or accept the smaller size with `floe remove ID`.",
 	},

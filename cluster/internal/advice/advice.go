@@ -23,6 +23,10 @@ func UndoRecovery(node string) string {
 		"all of them in --members and " + node + " first, and start them (startOver=true in the Helm chart)"
 }
 
+// RecoverTogether is for survivors whose lists of members differed, as when each was listed first.
+const RecoverTogether = "To unite them, stop all survivors, run floe recover --start-over on each with the same --members, the one " +
+	"with the newest state first, and start them (startOver=true in the Helm chart). Changes since the recovery are lost"
+
 // CheckAddress is for a node that the leader does not contact. A node that was started without --bind can call the
 // nodes on other hosts, but they cannot call it.
 func CheckAddress(address string) string {

@@ -51,10 +51,12 @@ func (s *Service) CheckStart(ctx context.Context) error {
 }
 
 // checkJoinList fails if a node in the join list belongs to another cluster. That is only a warning if a node of this
-// node's own cluster responds too, either from the join list or from the address book.
+// node's own cluster responds too, either from the join list or from the address book, or if the other cluster consists of
+// voters that have started without their data.
 func (s *Service) checkJoinList(ctx context.Context) error {
 	var other *OtherClusterError
 	ours, found := s.Life.Cluster(), false
+	onlyEmptied := true
 	brief, cancel := context.WithTimeout(ctx, s.PollTimeout) // a member does not wait for DNS
 	defer cancel()
 	for _, p := range s.Probe(brief, s.Join, nil) {
@@ -65,13 +67,20 @@ func (s *Service) checkJoinList(ctx context.Context) error {
 		case p.Hello.Cluster == ours:
 			found = true
 			s.refuseOlder(p.Hello)
+		case s.isEmptiedVoter(p):
+			if other == nil {
+				other = &OtherClusterError{Ours: ours, Theirs: p.Hello.Cluster, Address: p.Address}
+			}
 		default:
 			other = &OtherClusterError{Ours: ours, Theirs: p.Hello.Cluster, Address: p.Address}
+			onlyEmptied = false
 		}
 	}
 	if other == nil {
 		return nil
 	}
+
+	found = found || onlyEmptied
 	if !found && !lifecycle.RecoveredFrom(ours, other.Theirs) {
 		known, _ := s.Book.All()
 		hellos := Responses(s.Probe(ctx, known, nil))
@@ -83,6 +92,20 @@ func (s *Service) checkJoinList(ctx context.Context) error {
 	s.Log.Warn("a --join address belongs to another cluster and is ignored",
 		"address", other.Address, "its_cluster", other.Theirs, "cluster", ours)
 	return nil
+}
+
+// isEmptiedVoter reports whether a node of another cluster looks like a voter of this one that has bootstrapped on an empty
+// directory: it is at a voter's address, and its cluster is too small to have replaced the majority. Such a cluster must not
+// keep the intact voters from starting. A restored or recovered one does, because an operator has made it the successor.
+func (s *Service) isEmptiedVoter(p Probe) bool {
+	if p.Hello.Backup != "" || lifecycle.ClusterUUID(p.Hello.Cluster) == lifecycle.ClusterUUID(s.Life.Cluster()) {
+		return false
+	}
+
+	voters := s.servers().Voters()
+	addresses := s.distinct(s.Book.Of(voters))
+	atVoter := slices.Contains(addresses, p.Address) || slices.Contains(addresses, p.Hello.Address)
+	return atVoter && len(p.Hello.Addresses) <= max(1, len(voters)/2)
 }
 
 // CheckIDUnused fails if one of the hellos comes from a member, or an older process, with this new node's id.

@@ -1,6 +1,8 @@
 package discovery
 
 import (
+	"errors"
+	"fmt"
 	"testing"
 
 	"floe/cluster/internal/lifecycle"
@@ -143,5 +145,52 @@ func TestActiveNodeStopsOnceANewerIncarnationIsAdmitted(t *testing.T) {
 				f.want("stops", f.stops(), test.stops)
 			})
 		}
+	}
+}
+
+func TestStartOnlyWarnsOfVotersThatHaveStartedEmpty(t *testing.T) {
+	for name, test := range map[string]struct {
+		voters  string
+		at      string // the node whose address has the other cluster
+		cluster string
+		size    int
+		backup  string
+		fails   bool
+	}{
+		"one of three":        {voters: "n1 n2 n3", at: "n2", cluster: "d", size: 1},
+		"the only voter":      {voters: "n2", at: "n2", cluster: "d", size: 1},
+		"two of five":         {voters: "n1 n2 n3 n5 n6", at: "n2", cluster: "d", size: 2},
+		"two of three":        {voters: "n1 n2 n3", at: "n2", cluster: "d", size: 2, fails: true},
+		"three of five":       {voters: "n1 n2 n3 n5 n6", at: "n2", cluster: "d", size: 3, fails: true},
+		"a non-voter":         {voters: "n1 n2 n3", at: "n4", cluster: "d", size: 1, fails: true},
+		"an unrelated node":   {voters: "n1 n2 n3", at: "x", cluster: "d", size: 1, fails: true},
+		"a restored node":     {voters: "n1 n2 n3", at: "n2", cluster: "d", size: 1, backup: "b", fails: true},
+		"a recovered cluster": {voters: "n1 n2 n3", at: "n2", cluster: "c#1-a", size: 1, fails: true},
+	} {
+		run(t, name, func(f *fixture) {
+			f.configure(test.voters, "n4")
+			other := helloOf(test.at, inCluster(test.cluster))
+			other.Backup = test.backup
+			other.Addresses = map[string]string{}
+			for i := range test.size {
+				other.Addresses[fmt.Sprint(i)] = fmt.Sprint(i, ":1")
+			}
+			f.serve(other)
+			f.Join = []string{other.Address}
+
+			err := f.CheckStart(f.t.Context())
+			f.want("fails", errors.As(err, new(*OtherClusterError)), test.fails)
+			f.want("warning", f.logged("another cluster") == 1, !test.fails)
+		})
+	}
+}
+
+func TestStartFailsIfAnUnrelatedClusterIsListedBesideAnEmptiedVoter(t *testing.T) {
+	for _, join := range [][]string{{"x:1", "n2:1"}, {"n2:1", "x:1"}} {
+		withFixture(t, func(f *fixture) {
+			f.serve(helloOf("n2", inCluster("d")), helloOf("x", inCluster("e")))
+			f.Join = join
+			f.want("error", f.CheckStart(f.t.Context()), &OtherClusterError{Theirs: "e", Address: "x:1"})
+		})
 	}
 }

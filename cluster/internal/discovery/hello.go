@@ -52,7 +52,7 @@ type Hello struct {
 	Expected string `json:"expected,omitempty"`
 	// Withdrawn is the index of the latest withdrawal of access that the sender has applied.
 	Withdrawn uint64 `json:"withdrawn,omitempty"`
-	// Backup identifies the backup that a new node holds, or that the sender's cluster was bootstrapped from.
+	// Backup identifies the backup that a new node holds, or that the sender's cluster was restored from.
 	Backup string `json:"backup,omitempty"`
 	// Survivor is set if a recovery has kept the sender in its cluster.
 	Survivor *survivor.Report `json:"survivor,omitempty"`

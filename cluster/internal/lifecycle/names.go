@@ -81,6 +81,11 @@ func RecoveredFrom(earlier, later string) bool {
 	return earlier != "" && ClusterUUID(earlier) == ClusterUUID(later) && Generation(later) > Generation(earlier)
 }
 
+// RecoveredApart reports whether two names result from different recoveries of the same generation of a cluster.
+func RecoveredApart(a, b string) bool {
+	return a != b && ClusterUUID(a) == ClusterUUID(b) && Generation(a) == Generation(b)
+}
+
 // NextGeneration returns a cluster's name after a recovery. Each surviving node computes the name by itself, and gets
 // the same result if its list has the same nodes and the same first node. A sole survivor gets a random tag.
 func NextGeneration(name string, survivors []string) string {

@@ -19,8 +19,8 @@ import (
 )
 
 // A node that has lost its data and has no join list looks like the first node of a new cluster. Only its former cluster
-// knows better, and keeps sending hellos to its address. So the node waits for those before it bootstraps. It never acts
-// on a later hello, because old nodes that return could then stop a restored cluster.
+// knows better, and keeps sending hellos to its address. So the node waits for those before it bootstraps. It only reports
+// a later hello, because old nodes that return could otherwise stop a restored cluster; see rival.go.
 //
 // The same goes for nodes with --bootstrap-expect whose join lists lack the members that were added later. They keep running,
 // because a listed node may still admit them.
@@ -45,12 +45,18 @@ type claim struct {
 
 // NoteHello records whether the sender of a hello expects a member at this node's address.
 func (j *Joiner) NoteHello(from discovery.Hello) {
-	listens := j.AwaitsFormerCluster() || j.mayLackSurvivors() && j.Life.Identity().State == logstore.New
-	if from.State != logstore.Member || !listens {
+	id := j.expectedBy(from)
+	if from.State != logstore.Member || id == "" {
 		return
 	}
-	if id := j.expectedBy(from); id != "" {
-		j.claim.CompareAndSwap(nil, &claim{from.Cluster, id, from.ID, from.Address})
+
+	c := claim{from.Cluster, id, from.ID, from.Address}
+	state := j.Life.Identity().State
+	switch {
+	case state == logstore.Member:
+		j.noteRival(c)
+	case j.AwaitsFormerCluster(), j.mayLackSurvivors() && state == logstore.New:
+		j.claim.CompareAndSwap(nil, &c)
 		j.Life.Changed.Fire()
 	}
 }

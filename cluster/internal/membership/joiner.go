@@ -106,6 +106,7 @@ type Joiner struct {
 	resumeAt         atomic.Pointer[string]         // see Resume
 	restored         atomic.Pointer[fsm.KeepAccess] // see Bring
 	claim            atomic.Pointer[claim]          // see NoteHello
+	rival            atomic.Pointer[rival]          // see noteRival
 	// sawCluster is set, if Rejoin is, once a node in the join list has reported a cluster. This node then never
 	// bootstraps one.
 	sawCluster atomic.Bool
