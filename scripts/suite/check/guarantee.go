@@ -24,6 +24,8 @@ const (
 	OutdatedData       ID = "outdated-data"
 	LateCopy           ID = "late-copy"
 	NoSecondCluster    ID = "no-second-cluster"
+	LateVolume         ID = "late-volume"
+	IntactMajority     ID = "intact-majority"
 	Recovery           ID = "recovery"
 	MinorityFault      ID = "minority-fault"
 	WithoutQuorum      ID = "without-quorum"
@@ -147,6 +149,10 @@ var Guarantees = []Guarantee{
 		"A copy of a change that arrives after its retry has no effect"},
 	{NoSecondCluster, Consistency, "the fault unmount",
 		"A voter that has lost its data starts no second cluster"},
+	{LateVolume, Consistency, "the fault latemount",
+		"A node changes no file of a volume that is mounted after its start"},
+	{IntactMajority, Consistency, "the fault emptyboot",
+		"An intact majority serves beside a voter that has bootstrapped without its data, and that voter reports it"},
 	{Recovery, Availability, anyChanges,
 		"Every node accepts changes again once the faults are over"},
 	{MinorityFault, Availability, anyChanges,

@@ -29,6 +29,9 @@ var sequenceGuarantees = map[string]ID{
 	"rejoin":   RemovedRejoins,
 	"late":     LateCopy,
 	"unmount":  NoSecondCluster,
+
+	"latemount": LateVolume,
+	"emptyboot": IntactMajority,
 }
 
 // Sequences checks that the cluster met every expectation that the faults of one kind recorded.

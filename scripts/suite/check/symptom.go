@@ -55,6 +55,8 @@ var testedBy = map[ID]func(Fault) bool{
 	EventsWithinNode:   func(f Fault) bool { return f.has(KeepsServing) },
 	LateCopy:           ofKind("late"),
 	NoSecondCluster:    ofKind("unmount"),
+	LateVolume:         ofKind("latemount"),
+	IntactMajority:     ofKind("emptyboot"),
 	StaleVoter:         ofKind("turnover"),
 	RemovedRejoins:     ofKind("rejoin"),
 	HealthyWay:         anyFault,

@@ -235,15 +235,23 @@ func (l *Lab) Leader(ctx context.Context) (leader string) {
 
 // ClusterID returns the id of the node's cluster, or "" if it is in none.
 func (n *Node) ClusterID(ctx context.Context) (string, error) {
-	out, err := n.floe(ctx, "status", "--json", "--addr", n.HTTP())
+	status, err := n.statusAt(ctx, n.HTTP())
+	return status.ClusterID, err
+}
+
+// Status is a part of what floe status reports.
+type Status struct {
+	ClusterID string   `json:"cluster_id"`
+	Problems  []string `json:"problems"`
+}
+
+func (n *Node) statusAt(ctx context.Context, address string) (status Status, err error) {
+	out, err := n.floe(ctx, "status", "--json", "--addr", address)
 	if err != nil {
-		return "", err
-	}
-	var status struct {
-		ID string `json:"cluster_id"`
+		return status, err
 	}
 	err = json.Unmarshal([]byte(out), &status)
-	return status.ID, err
+	return status, err
 }
 
 // commandTimeout limits one floe command. It is longer than floe's own timeout.

@@ -73,6 +73,8 @@ type Node struct {
 	successor *Node
 	// suffix distinguishes a successor's data directory and log from its predecessor's.
 	suffix string
+	// volume has the checksum of each file of the data that StartBeforeVolume has taken away.
+	volume checksums
 	// idle is set while the machine is not in service.
 	idle atomic.Bool
 }

@@ -406,6 +406,21 @@ var table = append([]Fault{
 		draw: func(d dice) step { return step{Victims: d.Voter(), Length: 10 * sec, Unlisted: d.Chance(50)} },
 		play: (*sequence).unmountMajority,
 	},
+	{
+		Kind: schedule.LateMount, Needs: Root, Mode: Sequence,
+		Effect: check.ExitsByItself,
+		Verbs: []Verb{{Name: "latemount", Nodes: voter, Timed: true, Length: 12 * sec,
+			Help: "kill all nodes, start the voters on empty directories, and mount their volumes over those, NODE's first"}},
+		draw: func(d dice) step { return step{Victims: d.Voter(), Length: 12 * sec} },
+		play: (*sequence).mountLate,
+	},
+	{
+		Kind: schedule.EmptyBoot, Needs: Root, Mode: Sequence,
+		Verbs: []Verb{{Name: "emptyboot", Nodes: voter, Timed: true, Length: 12 * sec,
+			Help: "kill all nodes, let NODE bootstrap on an empty directory, and start the others with only NODE in --join"}},
+		draw: func(d dice) step { return step{Victims: d.Voter(), Length: 12 * sec} },
+		play: (*sequence).bootEmpty,
+	},
 }, procedures...)
 
 // effect injects or undoes a step.

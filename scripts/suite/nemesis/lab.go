@@ -62,6 +62,10 @@ type Lab interface {
 	DropAside(node string) error
 	StartSuccessor(node string) error
 	AdoptSuccessor(node string) error
+	StartBeforeVolume(node string, alone bool) error
+	StatusBeforeVolume(ctx context.Context, node string) (lab.Status, error)
+	MountVolume(node string) error
+	ReturnVolume(node string) (changed []string, err error)
 }
 
 // InLab returns a [Lab] that consists of the first count nodes of l, and its far nodes.
@@ -222,3 +226,24 @@ func (l nodes) SwapData(node string) error       { return l.on(node, (*lab.Node)
 func (l nodes) DropAside(node string) error      { return l.on(node, (*lab.Node).DropAside) }
 func (l nodes) StartSuccessor(node string) error { return l.on(node, (*lab.Node).StartSuccessor) }
 func (l nodes) AdoptSuccessor(node string) error { return l.on(node, (*lab.Node).AdoptSuccessor) }
+func (l nodes) MountVolume(node string) error    { return l.on(node, (*lab.Node).MountVolume) }
+
+func (l nodes) StartBeforeVolume(node string, alone bool) error {
+	return l.on(node, func(n *lab.Node) error { return n.StartBeforeVolume(alone) })
+}
+
+func (l nodes) StatusBeforeVolume(ctx context.Context, node string) (status lab.Status, err error) {
+	err = l.on(node, func(n *lab.Node) error {
+		status, err = n.StatusBeforeVolume(ctx)
+		return err
+	})
+	return status, err
+}
+
+func (l nodes) ReturnVolume(node string) (changed []string, err error) {
+	err = l.on(node, func(n *lab.Node) error {
+		changed, err = n.ReturnVolume()
+		return err
+	})
+	return changed, err
+}

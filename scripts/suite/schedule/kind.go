@@ -40,6 +40,8 @@ const (
 	Rejoin    Kind = "rejoin"
 	Late      Kind = "late"
 	Unmount   Kind = "unmount"
+	LateMount Kind = "latemount"
+	EmptyBoot Kind = "emptyboot"
 )
 
 // The names of the procedures.
