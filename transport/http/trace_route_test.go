@@ -193,3 +193,27 @@ func TestCheckDiffAndLoadWarnOfAnOverriddenSenderByNameOrAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestLookupSaysThatAppmgrDoesNotKnowASenderWithoutARoute(t *testing.T) {
+	const cause = "is not registered with appmgr"
+	w := newFixture(t)
+	w.wantMention(t, "/v1/routes/lookup?mtype=12040&sender=new:4560", cause, false) // there is no RIC
+
+	w.group.Must(fsm.ChangeFacts{Changes: []derive.Change{
+		{Kind: derive.SetConfig, Config: &derive.Config{MessageTypes: []derive.MessageType{{Name: "X"}}}},
+		{Kind: derive.PutXApps, XApps: []derive.XApp{
+			{Name: "mc", Instances: []derive.Instance{{IP: "mc", Port: 4560, Tx: []string{"RIC_CONTROL_REQ"}}}},
+			{Name: "qp", Instances: []derive.Instance{{IP: "10.0.0.5", Port: 4560}}},
+		}},
+	}}, fsm.RegisterApp{Name: "pod-qp:4560", Control: []string{"10.0.0.5:4561"}, Node: "n1"})
+
+	for query, want := range map[string]bool{
+		"mtype=12040&sender=new:4560": true,
+		"mtype=12041&sender=new:4560": false, // it has a route
+		"mtype=7&sender=mc:4560":      false,
+		"mtype=7&sender=pod-qp:4560":  false, // it is registered by its IP address
+		"mtype=7":                     false,
+	} {
+		w.wantMention(t, "/v1/routes/lookup?"+query, cause, want)
+	}
+}

@@ -94,6 +94,9 @@ func Find(v *fsm.View, req routing.Query) api.RouteFound {
 func findSent(v *fsm.View, req routing.Query, from sender.Match) api.RouteFound {
 	found := Find(v, req)
 	found.Why = append(found.Why, from.Notes...)
+	if found.Reason == string(routing.NoEntry) {
+		found.Why = append(found.Why, explainUnregistered(v, req.Sender)...)
+	}
 	found.Why = append(found.Why, explainRequestAddress(v, req, from.Record)...)
 	ownsMEID := found.Owner != "" && (found.Owner == req.Sender.Source || found.Owner == req.Sender.Address)
 	if ownsMEID && v.Distribution.Relay.On(req.MType) {
@@ -108,6 +111,17 @@ func findSent(v *fsm.View, req routing.Query, from sender.Match) api.RouteFound 
 		found.Reason = "no_topic"
 	}
 	return found
+}
+
+// explainUnregistered reports if a sender in a RIC is not in the inventory, from which most routes are derived.
+func explainUnregistered(v *fsm.View, s routing.Sender) []string {
+	facts := v.Routes.Facts
+	isRegistered := slices.Contains(facts.Programs(), s.Source) || slices.Contains(facts.Programs(), s.Address)
+	if s.Source == "" || facts.Config().Empty() || isRegistered {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s is not registered with appmgr, so it has none of the routes that are derived for an xApp; "+
+		"register it under that name and port", s.Source)}
 }
 
 // missingTopics returns the topics in groups that do not exist.
