@@ -28,6 +28,9 @@ cluster, it also has the token hashes and grants. The cluster stays available. F
 is written atomically. With --stale, back up the node's local replica, for a
 cluster that has lost quorum.
 
+If FILE holds a backup of another cluster, as after a restore, that one is kept as
+FILE.CLUSTERID. If this cluster is empty and that one is not, nothing is written.
+
 If FILE is -, the backup goes to standard output and the summary to standard error.
 Discard the output unless the exit code is 0.`,
 			Example: "floe backup floe-$(date +%F).backup\nfloe backup - | gzip > floe.backup.gz",
@@ -41,6 +44,8 @@ Discard the output unless the exit code is 0.`,
 type backupResult struct {
 	File  string `json:"file"`
 	Bytes int64  `json:"bytes"`
+	// Kept is the new name of another cluster's backup that File held.
+	Kept string `json:"kept,omitempty"`
 	backup.Header
 }
 
@@ -63,10 +68,19 @@ func runBackup(ctx context.Context, s *command.Session, c *command.Call) error {
 	case missing == nil && !info.Mode().IsRegular():
 		return fmt.Errorf("%s is not a regular file; floe backup - writes to standard output", path)
 	default:
-		err = outfile.Replace(path, download)
+		err = outfile.Replace(path, func(to io.Writer) (err error) {
+			if err := download(to); err != nil {
+				return err
+			}
+			result.Kept, err = keepOtherClustersBackup(path, result.Header)
+			return err
+		})
 	}
 	if err != nil {
 		return err
+	}
+	if result.Kept != "" {
+		defer s.Warn("warning", fmt.Errorf("%s held a backup of another cluster, which is now %s", path, result.Kept))
 	}
 	if path == "inspect" {
 		defer s.Warn("warning", errors.New("saved a backup named inspect; to verify one, run floe backup inspect FILE"))

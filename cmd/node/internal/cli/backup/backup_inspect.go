@@ -31,7 +31,7 @@ func runInspect(ctx context.Context, s *command.Session, c *command.Call) error 
 	if _, err := file.state(); err != nil {
 		return &badBackupError{name, err}
 	}
-	result := backupResult{c.Args[0], int64(len(file.data)), h}
+	result := backupResult{File: c.Args[0], Bytes: int64(len(file.data)), Header: h}
 	return s.Print(result, func() {
 		s.Linef("%s: %s, valid", name, console.SizeText(result.Bytes))
 		s.Linef("taken at %s on node %s, floe %s, cluster version %d", h.Time, h.Node, h.Program, h.ClusterVersion)
