@@ -91,6 +91,8 @@ type Recovery struct {
 	MEIDs  int    `json:"meids"`
 	// Apps names the RMR applications that get the routes of this state.
 	Apps []string `json:"apps,omitempty"`
+	// EndedApps names those that had ended, and get no routes at their former IP addresses.
+	EndedApps []string `json:"ended_apps,omitempty"`
 	// MissedWithdrawal is set if the node has heard of a withdrawal of access that its log lacks.
 	MissedWithdrawal bool `json:"missed_withdrawal,omitempty"`
 
@@ -307,7 +309,7 @@ func (r *Recovery) checkMembers() error {
 		r.Group = lifecycle.NextGeneration(r.Group, kept)
 	}
 	if !view.Distribution.Standby {
-		r.Apps = view.AppNames()
+		r.Apps, r.EndedApps = view.SplitAppNames()
 	}
 	r.Digest, r.Topics = view.Digest().String(), view.Graph.Len()
 	r.Routes, r.MEIDs = view.Routes.Loaded.Table.Len(), view.Routes.Loaded.MEIDs.Len()

@@ -99,6 +99,19 @@ func (v *View) AppNames() []string {
 	return names
 }
 
+// SplitAppNames is [View.AppNames], with the applications that have vacated their addresses in a list of their own.
+func (v *View) SplitAppNames() (running, ended []string) {
+	running = []string{}
+	for _, a := range v.Apps {
+		if len(a.Vacated) > 0 {
+			ended = append(ended, a.Name)
+		} else {
+			running = append(running, a.Name)
+		}
+	}
+	return running, ended
+}
+
 // VoterAddresses returns the peer addresses of the voters.
 func (v *View) VoterAddresses() (all []string) {
 	for _, s := range v.Servers {

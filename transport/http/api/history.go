@@ -125,7 +125,9 @@ type Restored struct {
 type Takeover struct {
 	// Apps names the RMR applications that get the restored routes.
 	Apps []string `json:"apps"`
-	// Standby is true if they get none until the standby is turned off.
+	// Ended names the RMR applications that had ended. They get no routes at their former IP addresses.
+	Ended []string `json:"ended,omitempty"`
+	// Standby is true if no application gets routes until the standby is turned off.
 	Standby bool `json:"standby"`
 	// Original is the evidence that the original still runs, if there is any.
 	Original string `json:"original,omitempty"`

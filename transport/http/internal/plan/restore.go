@@ -39,7 +39,8 @@ func (r Restore) Access(after *fsm.View) *api.RestoredAccess {
 
 // Takeover describes the effect of after, the result of the restore, on the clients of the backup's cluster.
 func (r Restore) Takeover(after *fsm.View) *api.Takeover {
-	out := &api.Takeover{Apps: after.AppNames(), Standby: after.Distribution.Standby, Original: r.Original}
+	out := &api.Takeover{Standby: after.Distribution.Standby, Original: r.Original}
+	out.Apps, out.Ended = after.SplitAppNames()
 	if r.Target.ClusterID == r.Backup.ClusterID {
 		return out
 	}

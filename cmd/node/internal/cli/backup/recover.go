@@ -237,7 +237,7 @@ func printRecovery(s *command.Session, r *cluster.Recovery) {
 	if len(r.Gone) > 0 {
 		s.Linef("%s will no longer be members, regardless of their data", strings.Join(r.Gone, ", "))
 	}
-	printTakeover(s, api.Takeover{Apps: r.Apps})
+	printTakeover(s, api.Takeover{Apps: r.Apps, Ended: r.EndedApps})
 }
 
 // printLoss prints which of this node's log entries are kept and which changes are lost.

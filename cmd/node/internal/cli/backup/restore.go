@@ -121,6 +121,7 @@ func printRestored(s *command.Session, c *command.Call, r restoreResult) {
 	}
 	if t := r.Takeover; t != nil {
 		printTakeover(s, *t)
+		printUnknownApps(s, r.Restored)
 	}
 	if command.UsesDataDir(c.Flags) {
 		s.Linef("restore the same file on any other node of the new cluster, then start them all")

@@ -106,7 +106,25 @@ func planIntoDir(ctx context.Context, c *command.Call, file backupFile, old, con
 	restore := http.Restore{Target: old, Backup: content, TakesAccess: takes, TLS: c.Text("tls-ca") != "", Original: original}
 	planned := http.PlanRestore(restore, state)
 	planned.Warnings = append(planned.Warnings, keptAccessWarnings(file.header, old, content, state)...)
+	planned.Warnings = append(planned.Warnings, downgradeWarnings(content, state)...)
 	return state, planned, nil
+}
+
+// downgradeWarnings says if the tokens that a restore keeps need a later release than the backup does.
+func downgradeWarnings(content, restored *fsm.View) []string {
+	if restored.Version <= max(content.Version, fsm.OldestServed) {
+		return nil
+	}
+
+	var commands []string
+	for _, t := range restored.Tokens {
+		if len(t.Former) > 0 {
+			commands = append(commands, "floe token retire "+shellescape.Quote(t.Name))
+		}
+	}
+	return []string{fmt.Sprintf("renewed tokens keep their former secrets, which needs cluster version %d, so an earlier release cannot "+
+		"start on this directory; to downgrade, start this release, retire those secrets, and restore again: %s",
+		restored.Version, shortList(commands))}
 }
 
 func openForRestore(dir string) (*cluster.Restore, error) {

@@ -1,15 +1,19 @@
 package backup
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"floe/cluster"
 	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/outfile"
+	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/http/backup"
 )
@@ -80,4 +84,63 @@ func TestRestoredBackupOfSeveralNodesAwaitsPeers(t *testing.T) {
 	if !state.Restoration.AwaitsPeers {
 		t.Error("the restored node does not wait for its peers")
 	}
+}
+
+// editBackupState changes the content of a backup file.
+func editBackupState(t *testing.T, file string, edit func(*fsm.View)) {
+	t.Helper()
+	data, err := os.ReadFile(file)
+	must(t, err)
+	header, content, err := backup.Content(data)
+	must(t, err)
+	state, err := fsm.ReadBackup(bytes.NewReader(content))
+	must(t, err)
+
+	edit(state)
+	header.ClusterVersion = state.Version
+	header.Digest = state.Digest().String()
+	must(t, outfile.Replace(file, func(to io.Writer) error { return backup.Write(to, header, state.WriteBackup) }))
+}
+
+func TestRestoreSaysIfARenewedTokenPreventsADowngrade(t *testing.T) {
+	const warning = "restore again: floe token retire app"
+	var h accessHistory
+	data, old, current := t.TempDir(), filepath.Join(t.TempDir(), "old"), filepath.Join(t.TempDir(), "current")
+	h.run(t, data, func(floe func(string) string) {
+		h.root = floe("token add root --role cluster")
+		floe("token add app --role read")
+		floe("backup " + old)
+		floe("backup " + current)
+		floe("token renew app")
+	})
+	editBackupState(t, old, func(v *fsm.View) { v.Version = fsm.Version11 })
+
+	wantOutput(t, 0, map[string]bool{"downgrade": false}, "restore", current, "--data", data, "--diff")
+	wantOutput(t, 0, map[string]bool{warning: true, "retire root": false}, "restore", old, "--data", data, "--diff")
+	wantOutput(t, 0, map[string]bool{warning: true}, "restore", old, "--data", data, "--yes")
+
+	h.run(t, data, func(floe func(string) string) { floe("token retire app") })
+	wantOutput(t, 0, map[string]bool{"downgrade": false}, "restore", old, "--data", data, "--yes")
+	state, err := cluster.ReadState(data)
+	must(t, err)
+	if state.Version != fsm.Version11 {
+		t.Errorf("after the advised steps, the cluster version is %d", state.Version)
+	}
+}
+
+func TestRestoreNamesTheRMRApplicationsThatNeedARestart(t *testing.T) {
+	const later = "restart the RMR applications that started after the backup"
+	_, file := stoppedNode(t)
+	wantOutput(t, 0, map[string]bool{"RMR applications": false}, "restore", file, "--data", t.TempDir())
+
+	editBackupState(t, file, func(v *fsm.View) {
+		v.Apps = []fsm.App{
+			{Name: "ended:4560", Vacated: []string{"127.0.0.1:1"}, Node: "n1", Serial: 1},
+			{Name: "running:4560", Control: []string{"127.0.0.1:2"}, Node: "n1", Serial: 2},
+		}
+	})
+	wantOutput(t, 0, map[string]bool{
+		"get the routes of this state: running:4560\n": true, "; restart those that run: ended:4560\n": true, "\n" + later: true,
+	}, "restore", file, "--data", t.TempDir(), "--take-over")
+	wantOutput(t, 0, map[string]bool{"then restart those": true, "then " + later: true}, "restore", file, "--data", t.TempDir(), "--standby")
 }

@@ -55,4 +55,23 @@ func printTakeover(s *command.Session, t api.Takeover) {
 	if len(t.Apps) > 0 {
 		s.Linef("these RMR applications %sget the routes of this state: %s", when, shortList(t.Apps))
 	}
+	if len(t.Ended) > 0 {
+		s.Linef("these RMR applications had ended, and get no routes at their former IP addresses; %srestart those that run: %s",
+			when, shortList(t.Ended))
+	}
+}
+
+// printUnknownApps says that a restored cluster cannot reach the RMR applications that it has no record of.
+func printUnknownApps(s *command.Session, r api.Restored) {
+	t := r.Takeover
+	usesRMR := r.Routes+r.MEIDs+len(t.Apps)+len(t.Ended) > 0
+	if !usesRMR {
+		return
+	}
+
+	when := ""
+	if t.Standby {
+		when = "then "
+	}
+	s.Linef("%srestart the RMR applications that started after the backup, unless floe routes apps lists them", when)
 }
