@@ -61,3 +61,18 @@ func TestOrphansGoOnlyToAMemberThatKeepsThem(t *testing.T) {
 		}
 	})
 }
+
+func TestRefusalToLeaveNamesFailedListIfOnlySetAsideEventsRemain(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.a.down, w.b.down = true, true
+		w.g.failed = 3
+
+		for _, hasDurableBacklog := range []bool{false, true} {
+			w.g.durable = hasDurableBacklog
+			err := w.g.service.CheckLeave(t.Context())
+			if err == nil || strings.Contains(err.Error(), "floe failed list") == hasDurableBacklog {
+				t.Errorf("with a durable backlog: %t; got %v", hasDurableBacklog, err)
+			}
+		}
+	})
+}

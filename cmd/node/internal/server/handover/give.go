@@ -99,16 +99,21 @@ func (s *Service) give(ctx context.Context, departed func() bool) error {
 
 // CheckLeave returns an error if this node has durable events that no member could take now.
 func (s *Service) CheckLeave(ctx context.Context) error {
-	events, bytes := s.config.Store.DurableBacklog()
-	events += s.config.Store.FailedEvents()
+	queued, bytes := s.config.Store.DurableBacklog()
+	events := queued + s.config.Store.FailedEvents()
 	if events == 0 || len(s.config.Cluster.View().Servers) < 2 { // the last node cannot leave anyway
 		return nil
 	}
-	if err := (&giver{Service: s}).choose(ctx, bytes); err != nil {
-		return fmt.Errorf("node %s has %s that no member can take (%w)", s.config.Cluster.ID(),
-			api.Plural(events, "durable event"), err)
+	err := (&giver{Service: s}).choose(ctx, bytes)
+	if err == nil {
+		return nil
 	}
-	return nil
+
+	refusal := fmt.Errorf("node %s has %s that no member can take (%w)", s.config.Cluster.ID(), api.Plural(events, "durable event"), err)
+	if queued == 0 {
+		return fmt.Errorf("%w; all are set aside, so see floe failed list, and replay or discard them", refusal)
+	}
+	return refusal
 }
 
 // leaveMethod returns the text of a member's [Service.CheckLeave], or "".
