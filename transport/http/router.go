@@ -114,16 +114,13 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 	if err := cmp.Or(e.checkQuery(r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
 		return err
 	}
-	if rt.repeats.Seen(r) {
-		return errorf(api.UnknownOutcome, "this request has arrived before, but its response was lost")
-	}
 	if e.requestType == bytesType { // an upload may take as long as the client's timeout
 		deadline := time.Now().Add(requestTimeout(r) + bodyTimeout)
 		_ = http.NewResponseController(w).SetReadDeadline(deadline) // httptest's recorder has no deadlines
 	}
 	r = r.WithContext(context.WithValue(r.Context(), requestInfoKey{}, info))
-	err = e.serve(rt.replica, w, r)
-	if e.audited {
+	err = rt.serveOnce(e, w, r)
+	if e.audited && !errors.Is(err, errRepeated) {
 		rt.audit.Info("call", append([]any{"from", source(r), "call", e.pattern}, info.auditFields(err)...)...)
 	}
 	return suggestNames(rt.replica, accessOf(r).Permissions, err)
