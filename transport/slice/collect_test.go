@@ -182,7 +182,8 @@ func TestCollectRefusesWhatItCannotStoreUnchanged(t *testing.T) {
 	})
 	for path, want := range map[string]string{
 		"root/Split.ice": "Split.ice:1: write this #include on one line", "root/Value.ice": "Value.ice:2: a string is not UTF-8",
-		"root/Large.ice": "over the limit of 1048576",
+		"root/Large.ice": "over the limit of 1048576; load only the files that define the topics' interfaces; " +
+			"file names and interface choices count too, with 9 bytes",
 	} {
 		_, err := Collect([]string{path}, nil)
 		expectError(t, err, want)
