@@ -120,6 +120,7 @@ func (h Harm) isReportedBy(e history.Event, period Span) bool {
 // reportingPeriods holds, by a part of their text, the problems that floe status lists for a while after their cause.
 var reportingPeriods = map[string]time.Duration{
 	"queued events were dropped":      lossShown,
+	"RMR messages were dropped in":    lossShown,
 	brokenStreamText:                  lossShown,
 	"manifest could not be used":      lossShown,
 	"returned with an empty":          lossShown,
