@@ -63,6 +63,7 @@ func TestStatusCheckMustPassOnceAllIsWell(t *testing.T) {
 		"problem":           {statusRun(well, down), check.Broken},
 		"within its period": {statusRun(well, dropped), check.NotTested},
 		"broken stream":     {statusRun(well, fmt.Sprintf(stream, "may have missed")), check.NotTested},
+		"relay's drops":     {statusRun(well, "RMR messages were dropped in the last ten minutes because a:1 could not be reached"), check.NotTested},
 		"beside such a one": {statusRun(well, dropped, down), check.Broken},
 		"after its period":  {statusRun(well, "3 publishes were refused"), check.Broken},
 		"after a violation": {statusRun(check.Verdict{Result: check.Broken}, down), check.NotTested},

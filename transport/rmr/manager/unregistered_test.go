@@ -384,3 +384,34 @@ func TestAppThatItsHostNameHasLedToOutlastsAnIgnoredNamesake(t *testing.T) {
 		wantChanges(t, g, a)
 	})
 }
+
+func TestSecondProcessOfAnUndeployedXAppIsNotCalledUnregisteredAfterANodeRestart(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, m := serveRoutes(t, withRICFlag)
+		xapps := []derive.XApp{{Name: "qp", Instances: []derive.Instance{{IP: xAppService, Port: 4560}}}}
+		g.must(t, inventory(derive.Change{Kind: derive.PutXApps, XApps: xapps},
+			derive.Change{Kind: derive.Subscribe, SubID: 1, Endpoint: xAppService + ":4560"}))
+		second := startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"), secondProcess)
+		g.must(t, inventory(derive.Change{Kind: derive.DropXApps, XApps: xapps}))
+
+		m.halt()
+		m = serve(t, g, withRICFlag)
+		wantChanges(t, g, second)
+		wantWarning(t, m, "")
+	})
+}
+
+func TestAppThatIsCutOffOutlastsAnIgnoredNamesake(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, m := serveRoutes(t)
+		a := startServed(t, m.address, onHost(t, "pod-qp", "10.0.0.1"))
+		g.must(t, configureRIC)
+		heal := memnet.Of(t).Blackhole(a.ControlAddress())
+		a.DropConnections()
+
+		wantRoute(t, startServed(t, m.address, onHost(t, "pod-qp", "10.0.0.2")), "")
+		heal()
+		time.Sleep(time.Minute)
+		wantChanges(t, g, a)
+	})
+}
