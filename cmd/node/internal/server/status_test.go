@@ -25,7 +25,7 @@ func TestEverySourceOfTheStatusIsInstalled(t *testing.T) {
 		"the backlogs and the spool", "the node's certificates", "the reloaded configuration", "--nbi-config", "--routes-file", "the RMR receivers",
 		"the RIC inventory", "the polls of the RIC's managers", "the calls from the RIC's managers", "the route tables",
 		"the distribution of routes", "the closed listeners", "the linked clusters", "the streams between nodes",
-		"the broken streams between nodes", "the NATS subscriptions", "the conversions to JSON", "the node's condition",
+		"the broken streams between nodes", "the NATS subscriptions", "the conversions to JSON", "the node's condition", "the data directory",
 		"the events from before the start", "the publishers with the role read", "the events of former members", "an earlier --spool-dir",
 		"--seed-routes", "--probe", "the RMR relay", "the listeners", "the Ice clients that were refused", "the hand-overs",
 		"the oneway subscribers", "the backlogs of links", "the Ice settings", "the clients' credentials",
