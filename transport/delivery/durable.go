@@ -94,25 +94,31 @@ type admission struct {
 }
 
 // admit returns the event to deliver on a durable fan-out. Afterwards the caller passes the admission to Burst.note.
-func (t *Topic) admit(f *fanout, ev *Event, came Came) (*Event, admission) {
-	logs := f.logsReached(came, ev.Cost)
+// partly is set for a oneway event that does not fit everywhere, which the caller offers through [whereRoom].
+func (t *Topic) admit(f *fanout, ev *Event, came Came) (_ *Event, outcome admission, partly bool) {
+	published, logs := ev, f.logsReached(came, ev.Cost)
 	if f.stamps || logs.count > 0 {
 		ev = t.hub.stamp(ev, came == OverLink)
 	}
 	switch {
 	case came == OverLink && logs.count > 0: // see AdmitBatch
-		return ev, admission{ticket: t.hub.budget.store.Ticket()}
+		outcome.ticket = t.hub.budget.store.Ticket()
 	case len(ev.Tail) > logs.maxTail:
-		return ev, t.refuse(fmt.Errorf("%w: it has %d bytes with its %s, and the limit is %d",
-			ErrTooLarge, len(ev.Tail), keyID, logs.maxTail))
+		outcome.refusal = fmt.Errorf("%w: it has %d bytes with its %s, and the limit is %d", ErrTooLarge, len(ev.Tail), keyID, logs.maxTail)
+	default:
+		outcome = t.reserve(f, came, ev.Cost, spool.Size(len(ev.Tail)))
 	}
-	return ev, t.reserve(f, came, ev.Cost, spool.Size(len(ev.Tail)))
+
+	if outcome.refusal != nil && published.core().Oneway() && !f.gone {
+		return ev, admission{}, true
+	}
+	return ev, t.countRefusal(outcome), false
 }
 
-// reserve admits that many bytes for each durable log that an event reaches.
+// reserve admits that many bytes for each durable log that an event reaches. The caller counts a refusal.
 func (t *Topic) reserve(f *fanout, came Came, cost int32, bytes int64) admission {
 	if f.gone {
-		return t.refuse(fmt.Errorf("%w: %w", ErrNotAccepted, errNoTopic))
+		return admission{refusal: fmt.Errorf("%w: %w", ErrNotAccepted, errNoTopic)}
 	}
 	total := int64(f.logsReached(came, cost).count) * bytes
 	if total == 0 {
@@ -124,17 +130,17 @@ func (t *Topic) reserve(f *fanout, came Came, cost int32, bytes int64) admission
 		err = store.Admit(total, came != AsMessage)
 	}
 	if err != nil {
-		return t.refuseToStore(err, total)
+		return admission{refusal: t.notStored(err, total)}
 	}
 	return admission{ticket: store.Ticket()}
 }
 
-// refuseToStore refuses an event whose bytes the store has not admitted.
-func (t *Topic) refuseToStore(cause error, bytes int64) admission {
+// notStored returns the refusal of an event whose bytes the store has not admitted.
+func (t *Topic) notStored(cause error, bytes int64) error {
 	if t.hub.budget.store.DiskCaused(cause, bytes) {
 		cause = diskfault.Mark(cause)
 	}
-	return t.refuse(fmt.Errorf("%w: %w", ErrNotAccepted, cause))
+	return fmt.Errorf("%w: %w", ErrNotAccepted, cause)
 }
 
 func (f *fanout) checkShares(came Came, cost int32, bytes int64) (err error) {
@@ -149,16 +155,21 @@ func (f *fanout) checkShares(came Came, cost int32, bytes int64) (err error) {
 	return err
 }
 
-func (t *Topic) refuse(err error) admission {
-	t.hub.budget.health.refused(t.name, err)
-	return admission{refusal: err}
+func (t *Topic) refuse(err error) admission { return t.countRefusal(admission{refusal: err}) }
+
+// countRefusal records the outcome for the status if it is a refusal, and returns it.
+func (t *Topic) countRefusal(outcome admission) admission {
+	if outcome.refusal != nil {
+		t.hub.budget.health.refused(t.name, outcome.refusal)
+	}
+	return outcome
 }
 
 // AdmitBatch precedes the calls of [Topic.Deliver] for a link's message of the given size, which is accepted or refused
 // as a unit. It counts as a publish for [Burst.Accepted].
 func (t *Topic) AdmitBatch(bytes int, b *Burst) {
 	if f := t.current(); f.durable {
-		b.note(t.reserve(f, OverLink, 0, int64(bytes)))
+		b.note(t.countRefusal(t.reserve(f, OverLink, 0, int64(bytes))))
 	}
 }
 

@@ -65,7 +65,7 @@ func (h *health) full() {
 	h.warn("the spool is full, so the newest queued events are kept only in memory")
 }
 
-// refused records that a durable topic did not accept a publish. A oneway publisher does not learn of that.
+// refused records that a durable topic did not accept a publish.
 func (h *health) refused(topic string, cause error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

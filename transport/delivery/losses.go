@@ -33,6 +33,7 @@ const (
 	lostWithOthers                   // the sum of the smallest of lostWithReceiver beyond maxReported
 	lostManifest                     // the number of events is unknown
 	lostSpool                        // likewise; the cause is the directory
+	lostUnstored                     // oneway events for which a durable receiver had no room
 )
 
 // loss is events that a receiver will never get.
@@ -50,7 +51,7 @@ type loss struct {
 // losses reports lost events in the log and the status. Each acknowledged durable event that is not delivered, handed
 // over, set aside or expired must pass through report. Its lock comes after all others.
 type losses struct {
-	lines   seldom.Lines[struct{}]
+	lines   seldom.Lines[lossKey]
 	unsaved chan struct{} // signals a new problem to keepLosses; may be nil
 
 	mu     sync.Mutex
@@ -79,6 +80,8 @@ func (l loss) key() lossKey {
 	switch l.kind {
 	case lostByRefusal:
 		key.topic, key.receiver = l.from.topic, l.from.name
+	case lostUnstored:
+		key.topic, key.receiver = l.from.topic, l.from.kind+" "+l.from.name
 	case lostWithReceiver:
 		key.topic, key.cause = l.from.topic, l.cause
 	}
@@ -109,16 +112,22 @@ func (all *losses) report(log hclog.Logger, l loss) {
 	case lostByRefusal:
 		all.logRefusal(log, s)
 	case lostFromQueue:
-		const message = "dropping events from a backlog"
-		if _, ok := all.lines.May(message, struct{}{}, time.Now()); ok {
-			log.Warn(message, append(from.logFields(), "dropped", s.total, "cause", l.cause)...)
-		}
+		all.logSeldom(log, "dropping events from a backlog", lossKey{}, s)
+	case lostUnstored:
+		all.logSeldom(log, "a receiver of a durable topic misses oneway events", l.key(), s)
 	case lostWithReceiver:
 		log.Warn("backlog discarded", "kind", from.kind, "topic", from.topic, from.logKey(), from.name, "dropped", l.events, "cause", l.cause)
 	case lostManifest:
 		log.Error("the spool's manifest could not be used")
 	case lostSpool:
 		log.Error("a spool with durable backlogs is missing", "dir", l.cause)
+	}
+}
+
+// logSeldom logs the count of a series, unless the message was recently logged with that key.
+func (all *losses) logSeldom(log hclog.Logger, message string, key lossKey, s *lossSeries) {
+	if _, ok := all.lines.May(message, key, time.Now()); ok {
+		log.Warn(message, append(s.latest.from.logFields(), "dropped", s.total, "cause", s.latest.cause)...)
 	}
 }
 
@@ -190,7 +199,7 @@ func (all *losses) describe(node string) (found finding.List) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.prune()
-	var refusals finding.List
+	var refusals, misses finding.List
 	for key, s := range all.series {
 		f := finding.Finding{Code: finding.EventsLost, Topic: key.topic, Text: s.describe(node)}
 		switch {
@@ -201,11 +210,14 @@ func (all *losses) describe(node string) (found finding.List) {
 		case key.kind == lostByRefusal:
 			refusals = append(refusals, f)
 			continue
+		case key.kind == lostUnstored:
+			misses = append(misses, f)
+			continue
 		}
 		found = append(found, f)
 	}
 	sortByText(found)
-	return append(found, shorten(refusals, "subscribers refused and so lost events")...)
+	return slices.Concat(found, shorten(refusals, "subscribers refused and so lost events"), shorten(misses, "receivers missed oneway events"))
 }
 
 func (s *lossSeries) describe(node string) string {
@@ -235,6 +247,8 @@ func (s *lossSeries) describe(node string) string {
 			"if its disk is not mounted, drain and stop the node, mount the disk and start the node; "+
 			"if the drain leaves events, first move the directory aside for floe salvage; "+
 			"if the disk is lost, a restart at least ten minutes after that start ends this report", l.cause, at)
+	case lostUnstored:
+		return fmt.Sprintf("%s missed %s from oneway or RMR publishers, most recently at %s: %s", l.from, eventCount(s.total), at, l.cause)
 	case lostWithOthers:
 		return fmt.Sprintf("node %s discarded %s of other backlogs; the log has the causes", node, queued)
 	}

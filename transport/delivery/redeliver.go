@@ -66,7 +66,7 @@ func (t *Topic) admitFor(r *Receiver, ev *Event) admission {
 		err = store.Admit(bytes, true)
 	}
 	if err != nil {
-		return t.refuseToStore(err, bytes)
+		return t.refuse(t.notStored(err, bytes))
 	}
 	return admission{ticket: store.Ticket()}
 }

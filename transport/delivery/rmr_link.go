@@ -133,6 +133,6 @@ func (h *Hub) DeliverMessage(topic string, ev *Event) error {
 	if t == nil {
 		return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: topic}
 	}
-	h.budget.Enforce(t.arrive(ev, nil, AsMessage)) // RMR senders get no backpressure
+	h.budget.Enforce(t.arrive(ev.MarkOneway(), nil, AsMessage)) // RMR senders get no backpressure
 	return nil
 }

@@ -42,7 +42,7 @@ func (t *Topic) Alive() bool { return t.current().plan != nil }
 
 // Publish delivers an event to the topic's subscribers, and to those of each linked topic whose link admits the event's
 // cost. It never waits for a receiver, but may wait for the spool; see [Budget.Pace]. Connections that need a flush are
-// added to b; see [Burst]. A durable topic may refuse the event; see [Burst.Accepted].
+// added to b; see [Burst]. A durable topic may refuse the event; see [Burst.Accepted] and [Event.MarkOneway].
 func (t *Topic) Publish(ev *Event, b *Burst) { t.PublishVia(ev, b, t.hub.sink) }
 
 // PublishVia is like Publish, but uses the given sink instead of the hub's.
@@ -73,24 +73,31 @@ func (t *Topic) StoreVia(ev *Event, b *Burst, sink Sink) {
 
 func (t *Topic) publish(f *fanout, ev *Event, b *Burst, sink Sink) {
 	t.hub.applyCostRule(ev)
+	offer := offerToAll
 	if f.durable {
-		var outcome admission
-		ev, outcome = t.admit(f, ev, Published)
+		admitted, outcome, partly := t.admit(f, ev, Published)
 		defer b.note(outcome)
 		if outcome.refusal != nil {
 			return
+		}
+		ev = admitted
+		if partly {
+			offer = whereRoom{budget: t.hub.budget, mayWait: true}.offerToAll
 		}
 	}
 	now := t.hub.budget.Now()
 	t.published.add(1, t.hub.period.Load())
 	record := t.beginRecord(f, ev, Published)
-	t.deliver(f, ev, now, b, record)
+	offer(f.own, ev, now, b, record)
+	t.tapOwn(f, ev)
 	sink.Put(f.groups, t.id, t.name, ev, b, true)
 	for i := range f.hops {
 		if hop := &f.hops[i]; topics.Passes(hop.cost, ev.Cost) {
 			record.cross(i)
-			t.pass(hop, ev, now, b, record)
+			hop.passed.add(1, t.hub.period.Load())
+			offer(hop.receivers, ev, now, b, record)
 			if hop.target != 0 {
+				t.hub.tap(hop.target, ev)
 				sink.Put(hop.groups, hop.target, f.plan.Hops[i].Target.Name, ev, b, true)
 			}
 		}
@@ -137,17 +144,22 @@ func (t *Topic) Deliver(ev *Event, b *Burst) {
 // arrive delivers an event from a link or an RMR message to the topic's own subscribers. It returns the event as queued.
 func (t *Topic) arrive(ev *Event, b *Burst, came Came) *Event {
 	f := t.current()
+	offer := offerToAll
 	if f.durable {
-		var outcome admission
-		ev, outcome = t.admit(f, ev, came)
+		admitted, outcome, partly := t.admit(f, ev, came)
 		defer b.note(outcome)
+		ev = admitted
 		if outcome.refusal != nil {
 			return ev
+		}
+		if partly {
+			offer = whereRoom{budget: t.hub.budget, mayWait: came != AsMessage}.offerToAll
 		}
 	}
 	t.arrived.add(1, t.hub.period.Load())
 	record := t.beginRecord(f, ev, came)
-	t.deliver(f, ev, t.hub.budget.Now(), b, record)
+	offer(f.own, ev, t.hub.budget.Now(), b, record)
+	t.tapOwn(f, ev)
 	t.hub.sink.Put(f.groups, t.id, t.name, ev, b, came != AsMessage)
 	record.end()
 	return ev
@@ -160,34 +172,28 @@ func (t *Topic) PublishTo(id topics.Identity, ev *Event, b *Burst) bool {
 	if r == nil {
 		return false
 	}
+	offer := (*Receiver).offer
 	if f.durable {
-		var outcome admission
-		ev, outcome = t.admit(f, ev, ToOne)
+		admitted, outcome, partly := t.admit(f, ev, ToOne)
 		defer b.note(outcome)
 		if outcome.refusal != nil {
 			return true
 		}
+		ev = admitted
+		if partly {
+			offer = whereRoom{budget: t.hub.budget, mayWait: true}.offer
+		}
 	}
 	record := t.beginRecord(f, ev, ToOne)
-	r.offer(ev, t.hub.budget.Now(), b, record)
+	offer(r, ev, t.hub.budget.Now(), b, record)
 	record.end()
 	t.hub.budget.Pace(ev, b)
 	return true
 }
 
-func (t *Topic) deliver(f *fanout, ev *Event, now int64, b *Burst, record *Traced) {
-	offerToAll(f.own, ev, now, b, record)
+func (t *Topic) tapOwn(f *fanout, ev *Event) {
 	if f.plan != nil {
 		t.hub.tap(t.id, ev)
-	}
-}
-
-// pass forwards an event over one link.
-func (t *Topic) pass(hop *hop, ev *Event, now int64, b *Burst, record *Traced) {
-	hop.passed.add(1, t.hub.period.Load())
-	offerToAll(hop.receivers, ev, now, b, record)
-	if hop.target != 0 {
-		t.hub.tap(hop.target, ev)
 	}
 }
 

@@ -100,6 +100,17 @@ func (t *Traced) beginOffers(ev *Event, receivers []*Receiver) *Event {
 	return ev
 }
 
+// addMiss records that the event was not queued for r. t may be nil. r.mu must be held.
+func (t *Traced) addMiss(r *Receiver, reason Reason) {
+	if t == nil {
+		return
+	}
+	if o := t.addOffer(r); o != nil && o.Fate != Gone {
+		o.Fate = Dropped
+		o.Dropped[reason] = 1
+	}
+}
+
 // endOffers completes the records after the event was appended.
 func (t *Traced) endOffers() {
 	for _, o := range t.Offers[t.current:] {

@@ -29,6 +29,9 @@ func (p *publisher) Dispatch(ctx context.Context, r *server.Request, dst []byte)
 	}
 	ev := delivery.BorrowEvent(&r.Request)
 	keepUnlessOurs(p.topic, ev)
+	if r.Oneway() {
+		ev.MarkOneway()
+	}
 	p.topic.Publish(ev, burst(r))
 	ev.Release()
 	return p.service.appendAccepted(ctx, dst, r)
@@ -60,6 +63,9 @@ func (p *privatePublisher) Dispatch(ctx context.Context, r *server.Request, dst 
 	ev, err := delivery.NewEvent(r.Tail)
 	if err != nil {
 		return server.AppendError(dst, r, badEvent(err))
+	}
+	if r.Oneway() {
+		ev.MarkOneway()
 	}
 	if !p.topic.PublishTo(p.subscriber, ev, burst(r)) {
 		return proto.AppendNotExist(dst, proto.StatusObjectNotExist, &r.Request)

@@ -38,6 +38,7 @@ const (
 	noted       // Tail ends with a note and its length
 	outruns     // see outrun.go
 	placeholder // see unload.go
+	oneway
 )
 
 // The tag of a record in a surviving log has the flags foreign, reusableTag and notedTag, and in a cursor's own log also the
@@ -99,6 +100,12 @@ func (e *Event) MarkForeign() { atomic.OrInt32(&e.flags, foreign) }
 
 // Foreign reports whether [Event.MarkForeign] was called.
 func (e *Event) Foreign() bool { return e.has(foreign) }
+
+// MarkOneway sets a mark that is not stored. No other goroutine may have the event yet.
+func (e *Event) MarkOneway() { e.flags |= oneway }
+
+// Oneway reports whether [Event.MarkOneway] was called.
+func (e *Event) Oneway() bool { return e.has(oneway) }
 
 // WithNote returns a copy of the event with a note, which replaces any other. Surviving logs store it.
 func (e *Event) WithNote(note []byte) *Event {

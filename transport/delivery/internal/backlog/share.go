@@ -13,6 +13,9 @@ import (
 // Durable events cannot be dropped, so one reader that is gone could fill the spool for all. The last fifth is therefore
 // a reserve, in which a log may grow only while it holds less than half of what is still free. Each further log that fills
 // up leaves two thirds of the rest, and one whose readers keep up holds next to nothing.
+//
+// A log that has used its share can still store copies for single cursors. Those divide one further share, so that many
+// absent readers take no more than one.
 
 var errOverShare = fmt.Errorf("%w for this topic, whose backlog has used its share", ErrFull)
 
@@ -69,10 +72,37 @@ func (l *Log) CheckShare(bytes int64) error {
 	return nil
 }
 
+// CheckCopy is like [Log.CheckShare] for an event that only this cursor gets. If the log has used its share, a cursor still
+// has room for its part of a further one, unless its own backlog takes most of the log's space.
+func (c *Cursor) CheckCopy(bytes int64) error {
+	err := c.log.CheckShare(bytes)
+	if err == nil {
+		return nil
+	}
+
+	s := c.log.store
+	s.shares.mu.Lock()
+	defer s.shares.mu.Unlock()
+	h := s.shares.logs[c.log]
+	l := c.lock()
+	defer l.mu.Unlock()
+	if h == nil || !c.durable { // it has just been closed
+		return nil
+	}
+
+	holdsTheSpace := c.unconfirmed().Offset > h.held/2
+	if holdsTheSpace || c.ownBytes()+bytes > s.share()/int64(l.durables) {
+		return err
+	}
+	return nil
+}
+
+// share returns what a log may hold in the reserve. It needs s.shares.mu.
+func (s *Store) share() int64 { return max(0, s.capacity.Load()-s.shares.total-s.shares.added) / 2 }
+
 // overShare needs s.shares.mu.
 func (s *Store) overShare(h *Holding, bytes int64) bool {
-	total := s.shares.total + s.shares.added
-	return total+bytes > s.reserveBegins() && h.held+h.added > max(0, s.capacity.Load()-total)/2
+	return s.shares.total+s.shares.added+bytes > s.reserveBegins() && h.held+h.added > s.share()
 }
 
 // measureShares needs s.shares.mu.
@@ -113,13 +143,7 @@ func (l *Log) holding() *Holding {
 		if _, absent := c.reader.(absentReader); absent {
 			h.saved = c
 		}
-		size, own := c.size(), int64(0)
-		for _, o := range c.loans {
-			size = size.Add(o.to.Sub(o.from))
-		}
-		if s := c.live.own; s != nil {
-			own = s.sizeUntil(s.end()).Offset
-		}
+		size, own := c.unconfirmed(), c.ownBytes()
 		h.held += own
 		shared = max(shared, size.Offset-own)
 		gaps := c.gapBytes()
@@ -130,6 +154,40 @@ func (l *Log) holding() *Holding {
 	}
 	h.held += spool.Footprint(shared) + h.gaps
 	return h
+}
+
+// unconfirmed returns the size of the waiting events and the loans.
+func (c *Cursor) unconfirmed() spool.Pos {
+	size := c.size()
+	for _, o := range c.loans {
+		size = size.Add(o.to.Sub(o.from))
+	}
+	return size
+}
+
+// ownBytes returns the size of the unconfirmed events that were stored for this cursor alone.
+func (c *Cursor) ownBytes() (bytes int64) {
+	for p := range c.allParts {
+		if p.own != nil {
+			bytes += p.own.sizeUntil(p.own.end()).Offset
+		}
+	}
+	if c.live.own == nil || c.live.own.tape.disk == nil {
+		return bytes
+	}
+
+	disk := c.live.own.tape.disk
+	for _, o := range c.loans {
+		if o.disk == disk {
+			bytes += o.to.Sub(o.from).Offset
+		}
+	}
+	for _, p := range c.parts { // returned loans
+		if p.main.disk == disk {
+			bytes += p.main.sizeUntil(p.main.end()).Offset
+		}
+	}
+	return bytes
 }
 
 // gapBytes returns the size of the confirmed events that stay on disk because they share a segment with unconfirmed ones. A
