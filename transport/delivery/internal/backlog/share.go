@@ -39,6 +39,7 @@ type Holding struct {
 	held, added int64
 	gaps        int64   // the part of held; see Cursor.gapBytes
 	saved       *Cursor // set for a saved backlog, which may share its events with others
+	sharedDisks map[*spool.Log]bool
 }
 
 func (s *Store) reserveBegins() int64 { return s.capacity.Load() / 5 * 4 }
@@ -91,7 +92,7 @@ func (c *Cursor) CheckCopy(bytes int64) error {
 	}
 
 	holdsTheSpace := c.unconfirmed().Offset > h.held/2
-	if holdsTheSpace || c.ownBytes()+bytes > s.share()/int64(l.durables) {
+	if holdsTheSpace || c.ownBytes(h.sharedDisks)+bytes > s.share()/int64(l.durables) {
 		return err
 	}
 	return nil
@@ -135,7 +136,7 @@ func (l *Log) holding() *Holding {
 	if l.durables == 0 {
 		return nil
 	}
-	h, shared := new(Holding), int64(0)
+	h, shared := &Holding{sharedDisks: l.sharedDisks()}, int64(0)
 	for _, c := range l.cursors {
 		if !c.durable {
 			continue
@@ -143,7 +144,7 @@ func (l *Log) holding() *Holding {
 		if _, absent := c.reader.(absentReader); absent {
 			h.saved = c
 		}
-		size, own := c.unconfirmed(), c.ownBytes()
+		size, own := c.unconfirmed(), c.ownBytes(h.sharedDisks)
 		h.held += own
 		shared = max(shared, size.Offset-own)
 		gaps := c.gapBytes()
@@ -152,7 +153,7 @@ func (l *Log) holding() *Holding {
 			h.Reader, h.State = c.reader, State{Events: int(size.Events), Bytes: bytes}
 		}
 	}
-	h.held += spool.Footprint(shared) + h.gaps
+	h.held = spool.Footprint(h.held+shared) + h.gaps
 	return h
 }
 
@@ -165,29 +166,50 @@ func (c *Cursor) unconfirmed() spool.Pos {
 	return size
 }
 
-// ownBytes returns the size of the unconfirmed events that were stored for this cursor alone.
-func (c *Cursor) ownBytes() (bytes int64) {
-	for p := range c.allParts {
-		if p.own != nil {
-			bytes += p.own.sizeUntil(p.own.end()).Offset
+// extents yields the disk logs that hold the cursor's unconfirmed events, with the bytes. A disk log may occur several times.
+func (c *Cursor) extents(yield func(*spool.Log, int64) bool) {
+	for _, o := range c.loans {
+		if !yield(o.disk, o.to.Sub(o.from).Offset) {
+			return
 		}
 	}
-	if c.live.own == nil || c.live.own.tape.disk == nil {
-		return bytes
+	for p := range c.allParts {
+		for s := range p.spans {
+			if !s.empty() && !yield(s.stored(), s.sizeUntil(s.end()).Offset) {
+				return
+			}
+		}
+	}
+}
+
+// sharedDisks returns the disk logs, apart from the log's present one, that several of its cursors need.
+func (l *Log) sharedDisks() map[*spool.Log]bool {
+	if len(l.cursors) < 2 {
+		return nil
 	}
 
-	disk := c.live.own.tape.disk
-	for _, o := range c.loans {
-		if o.disk == disk {
-			bytes += o.to.Sub(o.from).Offset
+	shared, lastReader := map[*spool.Log]bool{}, map[*spool.Log]*Cursor{}
+	for _, c := range l.cursors {
+		for disk := range c.extents {
+			if disk == l.tape.disk || lastReader[disk] == c {
+				continue
+			}
+			shared[disk] = lastReader[disk] != nil
+			lastReader[disk] = c
 		}
 	}
-	for _, p := range c.parts { // returned loans
-		if p.main.disk == disk {
-			bytes += p.main.sizeUntil(p.main.end()).Offset
+	return shared
+}
+
+// ownBytes returns the size of the unconfirmed events that are stored for this cursor alone. It goes by the disk logs,
+// because after a restart a cursor's copies are ordinary parts.
+func (c *Cursor) ownBytes(sharedDisks map[*spool.Log]bool) (own int64) {
+	for disk, bytes := range c.extents {
+		if disk != c.log.tape.disk && !sharedDisks[disk] {
+			own += bytes
 		}
 	}
-	return bytes
+	return own
 }
 
 // gapBytes returns the size of the confirmed events that stay on disk because they share a segment with unconfirmed ones. A
