@@ -3,11 +3,9 @@ package delivery
 import (
 	"fmt"
 
-	"floe/topics"
 	"floe/transport/delivery/internal/backlog"
 	"floe/transport/delivery/internal/spool"
 	"floe/transport/ice/proto"
-	"floe/transport/internal/eventcost"
 )
 
 // Event is an immutable event, shared by all its receivers. Only the request header is built per receiver.
@@ -44,24 +42,9 @@ func NewEvent(tail []byte) (*Event, error) {
 	if err != nil {
 		return nil, fmt.Errorf("event: %w", err)
 	}
-	return &Event{Tail: append([]byte(nil), tail...), Cost: costOf(e.Context)}, nil
-}
-
-func costOf(c proto.Context) int32 {
-	if text, found := c.Lookup("cost"); found {
-		return topics.ParseCost(text)
-	}
-	return 0
-}
-
-// applyCostRule applies Config.StrictCost to an event that no receiver has yet.
-func (h *Hub) applyCostRule(ev *Event) {
-	if ev.Cost == 0 || !h.config.StrictCost {
-		return
-	}
-	if text, _ := ev.Parts().Context.Lookup("cost"); eventcost.Strict(text) == 0 {
-		ev.Cost = 0
-	}
+	ev := &Event{Tail: append([]byte(nil), tail...)}
+	ev.readCost(e.Context)
+	return ev, nil
 }
 
 // EventFrom returns an event with a copy of e, which is one element of a forward request on a topic link.
@@ -83,7 +66,7 @@ func BorrowFrom(e *proto.Event) (*Event, error) {
 	if err != nil {
 		return nil, fmt.Errorf("event: %w", err)
 	}
-	ev.Cost = costOf(parts.Context)
+	ev.readCost(parts.Context)
 	if string(e.Operation) == "message" { // a link does not carry the mark, but this is the operation that floe makes up
 		ev.MarkForeign()
 	}
@@ -108,9 +91,10 @@ const eventOverhead = spool.Overhead
 // publishes the event, calls [Event.Release] and must not use it again. A [Sender] must not read it after
 // [Receiver.Done].
 func BorrowEvent(r *proto.Request) *Event {
-	ev := backlog.Borrow(0, len(r.Tail))
-	ev.Tail, ev.Cost = append(ev.Tail, r.Tail...), costOf(r.Context)
-	return (*Event)(ev)
+	ev := (*Event)(backlog.Borrow(0, len(r.Tail)))
+	ev.Tail = append(ev.Tail, r.Tail...)
+	ev.readCost(r.Context)
+	return ev
 }
 
 // Release ends the publisher's use of a borrowed event.

@@ -21,6 +21,7 @@ func (h *Hub) Findings() finding.List {
 		finding.Of(finding.Spool, h.budget.health.problems()...),
 		h.partitionFindings(),
 		waitingWarnings(ailments),
+		h.oddCosts.warnings(),
 	)
 }
 
@@ -28,5 +29,5 @@ func (h *Hub) Findings() finding.List {
 // suspected partition of this node.
 func (h *Hub) Problems() []string { return h.Findings().Problems() }
 
-// Warnings describes the discarded backlogs that are no problem, and the durable subscribers whose events wait.
+// Warnings describes the discarded backlogs that are no problem, the durable subscribers whose events wait, and odd costs.
 func (h *Hub) Warnings() []string { return h.Findings().Warnings() }

@@ -132,6 +132,7 @@ type Hub struct {
 	policyWork   wake.Signal          // see checkPolicies
 	orphanWork   wake.Signal          // see watchOrphans
 	refusalLines seldom.Lines[uint64] // by serial
+	oddCosts     oddCosts
 
 	mu      sync.Mutex
 	open    map[*Topic]struct{} // topics that have receivers

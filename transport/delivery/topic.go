@@ -73,6 +73,10 @@ func (t *Topic) StoreVia(ev *Event, b *Burst, sink Sink) {
 
 func (t *Topic) publish(f *fanout, ev *Event, b *Burst, sink Sink) {
 	t.hub.applyCostRule(ev)
+	if ev.core().OddCost() {
+		t.noteOddCost(f, ev)
+	}
+
 	offer := offerToAll
 	if f.durable {
 		admitted, outcome, partly := t.admit(f, ev, Published)

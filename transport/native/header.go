@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
@@ -43,7 +42,8 @@ func (c *converter) event(m *Msg) *delivery.Event { return c.eventFor(nil, m) }
 func (c *converter) eventFor(t *delivery.Topic, m *Msg) *delivery.Event {
 	operation, mode, encapsulated := DefaultOperation, proto.ModeNormal, false
 	var context proto.Context
-	var cost int32
+	var cost string
+	var hasCost bool
 	payload := m.Data[m.Header:]
 	if m.Header > 0 {
 		fields, repeats := parseHeader(m.Data[:m.Header])
@@ -63,12 +63,14 @@ func (c *converter) eventFor(t *delivery.Topic, m *Msg) *delivery.Event {
 		delete(fields, headerMode)
 		delete(fields, headerEncapsulation)
 		context = proto.NewContext(fields)
-		cost = topics.ParseCost([]byte(fields["cost"]))
+		cost, hasCost = fields["cost"]
 	}
 	head := proto.AppendTail(c.buf[:0], operation, mode, context, nil)
 	c.keep(head)
 	ev := delivery.BorrowBundle(0, len(head)+payloadOverhead+len(payload))
-	ev.Cost = cost
+	if hasCost {
+		ev.SetCost([]byte(cost))
+	}
 	ev.Tail = append(ev.Tail, head...)
 	if encapsulated {
 		ev.Tail = append(ev.Tail, payload...)

@@ -39,6 +39,7 @@ const (
 	outruns     // see outrun.go
 	placeholder // see unload.go
 	oneway
+	oddCost
 )
 
 // The tag of a record in a surviving log has the flags foreign, reusableTag and notedTag, and in a cursor's own log also the
@@ -106,6 +107,12 @@ func (e *Event) MarkOneway() { e.flags |= oneway }
 
 // Oneway reports whether [Event.MarkOneway] was called.
 func (e *Event) Oneway() bool { return e.has(oneway) }
+
+// MarkOddCost is like [Event.MarkOneway], with another mark.
+func (e *Event) MarkOddCost() { e.flags |= oddCost }
+
+// OddCost reports whether [Event.MarkOddCost] was called.
+func (e *Event) OddCost() bool { return e.has(oddCost) }
 
 // WithNote returns a copy of the event with a note, which replaces any other. Surviving logs store it.
 func (e *Event) WithNote(note []byte) *Event {
