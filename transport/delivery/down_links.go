@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -71,7 +72,7 @@ func (r *Receiver) appendIfDown(problems finding.List, v *fsm.View) finding.List
 	text := fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
 		r.name, target, r.failures.down.UTC().Format(time.RFC3339), cause)
 	text += linkAdvice(r.name, v.Graph.FindLink(r.name, r.id), cause)
-	if r.unlimited.Load() {
+	if r.unlimited.Load() && !errors.Is(cause, ErrNotNow) {
 		text += removalAdvice(advice.Unlink(r.name, target))
 	}
 	return append(problems, finding.Finding{Code: finding.DeliveryStuck, Topic: r.name, Text: text})

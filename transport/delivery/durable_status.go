@@ -162,7 +162,11 @@ func (h *Hub) spoolProblems() (problems finding.List) {
 	add := func(effect string, owner []byte, events, bytes int) {
 		holder := parseOwner(owner)
 		whose := holder.describe()
-		remedy := "bring it back or remove it" + holder.removalClause(v) + ageAdvice(v, whose.Topic)
+		remedy := "bring it back or remove it"
+		if holder.Link {
+			remedy = "check the status of its far side and repair that, or remove it"
+		}
+		remedy += holder.removalClause(v) + ageAdvice(v, whose.Topic)
 		if holder.Orphan {
 			remedy = "it was removed, so use floe failed replay or floe failed discard, or raise --spool-bytes"
 		}

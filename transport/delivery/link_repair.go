@@ -12,9 +12,14 @@ import (
 	"floe/transport/internal/icelink"
 )
 
+// ErrNotNow is the failure of a link whose target is a floe cluster that runs, but cannot store events.
+var ErrNotNow = errors.New("the other cluster accepts no events for now")
+
 // linkAdvice returns the clause that tells what to do about a link that is down for the given cause. l may be nil.
 func linkAdvice(from string, l *topics.Link, cause error) string {
 	switch {
+	case errors.Is(cause, ErrNotNow):
+		return "; the events wait, and `floe status` in that cluster names the remedy"
 	case errors.Is(cause, icelink.ErrInactive):
 		return "; check that server's state (`server state` in icegridadmin), and that its icegridnode runs"
 	case errors.Is(cause, icelink.ErrOnlyLoopback):

@@ -266,6 +266,15 @@ func (r *Receiver) reportLoss(kind lossKind, events int, cause string) {
 	r.hub.budget.losses.report(r.log, loss{kind: kind, from: r.party(), events: events, cause: cause})
 }
 
+// ReportRefusal lists events in the status that a link has dropped because its target replied with an error.
+func (r *Receiver) ReportRefusal(events int, cause error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if events > 0 && r.failures.state != closed {
+		r.reportLoss(lostFromQueue, events, fmt.Sprintf("its target refused them: %q", truncateError(cause)))
+	}
+}
+
 // ReportDisconnect lists events in the status that were dropped because this node closed their connection. That is only a
 // warning if the node is stopping or the receiver is gone.
 func (r *Receiver) ReportDisconnect(events int, cause string) {

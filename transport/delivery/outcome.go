@@ -44,9 +44,13 @@ func (r *Receiver) Lose(n int, reason Reason) {
 
 func (r *Receiver) lose(n int, reason Reason) {
 	r.queue.Lose(n, reason)
-	if r.Durable() && n > 0 {
+	switch {
+	case n == 0:
+	case r.Durable():
 		r.reportLoss(lostFromQueue, n, reason.String())
-	} else if reason == TooLarge {
+	case reason == TooLarge && r.link:
+		r.reportLoss(lostFromQueue, n, "too large for the link's target; publish smaller events, or raise the message size limit of both sides")
+	case reason == TooLarge:
 		r.hub.budget.health.warn("dropping an event that is too large for a receiver", "topic", r.name, "receiver", r.label())
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -92,19 +93,61 @@ func TestRequestsInFlightArriveOnceAndInOrderThroughFaults(t *testing.T) {
 	}
 }
 
-func TestDeniedRequestLosesOnlyItsOwnEventsAndNoDurableOnes(t *testing.T) {
-	for durable, want := range map[bool][]string{true: names(40), false: slices.Delete(names(40), 26, 27)} {
+func TestRefusedRequestIsDroppedAndReportedOnlyIfItsEventsAreBadAndOrdinary(t *testing.T) {
+	const denied, bad = proto.StatusUnknownException, proto.StatusUnknownLocalException
+	for _, c := range []struct {
+		refusal proto.Status
+		durable bool
+		want    []string
+	}{
+		{refusal: denied, want: names(40)},
+		{refusal: denied, durable: true, want: names(40)},
+		{refusal: bad, want: slices.Delete(names(40), 26, 27)},
+		{refusal: bad, durable: true, want: names(40)},
+	} {
 		overOcean(t, "", func(t *testing.T, f *farNode) {
 			st := f.sender(Config{}, t.TempDir())
-			st.group.setPolicy(fsm.Policy{Durable: durable, MaxAge: time.Hour})
+			st.group.setPolicy(fsm.Policy{Durable: c.durable, MaxAge: time.Hour})
 			st.stream(0, 30, 100, 10*time.Millisecond)
-			f.with(func() { f.refusals = []proto.Status{proto.StatusUnknownException} })
+			f.with(func() { f.refusals = []proto.Status{c.refusal} })
 			st.stream(30, 40, 100, 10*time.Millisecond)
 			time.Sleep(time.Second)
-			f.with(func() { wantEqual(t, f.got, want) })
-			wantEqual(t, int(st.receiver().Dropped[delivery.Refused]), 40-len(want))
+
+			f.with(func() { wantEqual(t, f.got, c.want) })
+			wantEqual(t, int(st.receiver().Dropped[delivery.Refused]), 40-len(c.want))
+			wantEqual(t, strings.Contains(fmt.Sprint(st.Problems()), "its target refused them"), len(c.want) < 40)
 		})
 	}
+}
+
+func TestDeniedEventsWaitOnlyForTheirMaxAge(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		st := f.sender(Config{}, t.TempDir())
+		st.group.setPolicy(fsm.Policy{MaxAge: time.Minute})
+		f.with(func() { f.refusals = slices.Repeat([]proto.Status{proto.StatusUnknownException}, 1000) })
+		st.stream(0, 10, 100, 10*time.Millisecond)
+		time.Sleep(time.Minute)
+		st.stream(10, 20, 100, 10*time.Millisecond)
+
+		f.with(func() { f.refusals = nil })
+		time.Sleep(30 * time.Second)
+		f.with(func() { wantEqual(t, f.got, names(20)[10:]) })
+	})
+}
+
+func TestLinkThatWaitsForTheOtherSpoolPointsToThatClustersStatus(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		st := f.sender(Config{}, t.TempDir())
+		st.group.setPolicy(fsm.Policy{Durable: true})
+		f.with(func() { f.refusals = slices.Repeat([]proto.Status{linkkey.StatusNotNow}, 1000) })
+		st.stream(0, 1, 100, 0)
+		time.Sleep(5 * time.Second)
+
+		problems := fmt.Sprint(st.Problems())
+		if !strings.Contains(problems, "`floe status` in that cluster") || strings.Contains(problems, "unlink") {
+			t.Errorf("problems = %s", problems)
+		}
+	})
 }
 
 func TestUnansweredRequestsArriveOnceAfterARestartOrHandOver(t *testing.T) {

@@ -117,15 +117,19 @@ func (s *link) handleRefusal(r *proto.Reply) {
 	switch {
 	case r.Status == linkkey.StatusNotNow && s.origin != "":
 		if refusal, ok := errors.AsType[*proto.UnknownError](err); ok {
-			err = fmt.Errorf("the other cluster accepts no events for now: %s", refusal.Text)
+			err = fmt.Errorf("%w: %s", delivery.ErrNotNow, refusal.Text)
 		}
 		s.probation = fullProbation
 		s.requeue()
 	case s.receiver.Durable(): // a sync may have failed, so the events must not count as duplicates
 		s.rewind()
 		s.returnFrom(0)
+	case r.Status == proto.StatusUnknownException && s.origin != "": // a denial; a bad event gets UnknownLocalException
+		s.requeue()
 	default:
-		s.receiver.Lose(s.popRequest(), delivery.Refused)
+		events := s.popRequest()
+		s.receiver.Lose(events, delivery.Refused)
+		s.receiver.ReportRefusal(events, err)
 		s.rewind()
 	}
 	s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: err})

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,6 +23,11 @@ func TestGrowingEventsAreSentUpToTheReceiversLimit(t *testing.T) {
 		const unused = 5 // forwardOverhead allows for a long event count and an empty context
 		wantEqual(t, f.largest, limit-unused)
 		wantEqual(t, len(f.conns), 1) // a larger message closes the connection
+
+		report := fmt.Sprintf("%d queued events were dropped", st.receiver().Dropped[delivery.TooLarge])
+		if got := fmt.Sprint(st.Problems()); !strings.Contains(got, report) || !strings.Contains(got, "too large for the link's target") {
+			t.Errorf("problems = %s", got)
+		}
 	})
 }
 
