@@ -94,6 +94,27 @@ func (d *durableRun) replay(o Orphan) {
 	}
 }
 
+func TestReplayDoesNotCountTheEventsThatHaveExpired(t *testing.T) {
+	for _, expired := range []int{0, 1, 50, 1999, 2000} {
+		withRecording(t, func(t *testing.T, run *durableRun) {
+			run.g.setPolicy(fsm.Policy{Durable: true, MaxAge: time.Minute})
+			run.store(0, expired)
+			time.Sleep(40 * time.Second)
+			run.store(expired, 2000)
+			run.prune("s")
+			o := run.onlyOrphan(2000)
+			time.Sleep(40 * time.Second)
+			run.g.subscribe("a", "s")
+
+			if events, err := run.ReplayOrphan(o.ID); events != 2000-expired || err != nil {
+				t.Errorf("with %d expired events, %d were replayed: %v", expired, events, err)
+			}
+			time.Sleep(5 * time.Second)
+			run.expect("a/s", expired, 2000)
+		})
+	}
+}
+
 func TestBacklogIsSetAsideUnlessItsReceiverIsRemovedByName(t *testing.T) {
 	prune := func(d *durableRun) { d.prune("s") }
 	reap := func(d *durableRun) { d.reap("s") }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -100,8 +101,14 @@ func (h *Hub) ReadOrphan(ctx context.Context, id string, position int64, maxByte
 }
 
 // ReplayOrphan gives a backlog to the present receiver of the same name, ahead of that one's own events. It returns the
-// number of events. The error is [ErrReceiverGone] if there is no such receiver.
+// number of events, without those that the receiver drops for their age. The error is [ErrReceiverGone] if there is no
+// such receiver.
 func (h *Hub) ReplayOrphan(id string) (events int, err error) {
+	expired, err := h.countExpired(id)
+	if err != nil {
+		return 0, err
+	}
+
 	var adopter *Receiver
 	events, err = h.takeOrphan(id, func(o *orphan) error {
 		adopter = h.namesakeOf(o)
@@ -118,10 +125,40 @@ func (h *Hub) ReplayOrphan(id string) (events int, err error) {
 		h.adoptions++
 		return nil
 	})
-	if err == nil {
-		h.startAdopters([]*Receiver{adopter})
+	if err != nil {
+		return 0, err
 	}
-	return events, err
+	h.startAdopters([]*Receiver{adopter})
+	return events - expired, nil
+}
+
+// countExpired returns how many of an orphan's events exceed the maximum age of its topic. Those are its first.
+func (h *Hub) countExpired(id string) (expired int, err error) {
+	o := h.findOrphan(id)
+	if o == nil {
+		return 0, failed.ErrGone
+	}
+	topic, _ := o.recipient()
+	maxAge := h.cluster.View().PolicyOf(topic).MaxAge
+	if maxAge == 0 {
+		return 0, nil
+	}
+
+	cutoff := h.budget.Now() - int64(maxAge)
+	expired = sort.Search(o.events(), func(i int) bool {
+		var entries []backlog.Entry
+		if err == nil {
+			entries, _, err = o.cursor.Read(context.Background(), int64(i), 1) // a hung disk times out
+		}
+		return len(entries) == 0 || entries[0].At >= cutoff
+	})
+	if errors.Is(err, backlog.ErrChanged) {
+		return 0, failed.ErrGone
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read the backlog: %w", err)
+	}
+	return expired, nil
 }
 
 // namesakeOf opens the receiver that has the name of an orphan's, or returns nil. h.mu must be held.
