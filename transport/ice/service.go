@@ -112,6 +112,7 @@ type Service struct {
 	locator   server.Servant
 	topicType *server.Interface[*topic]
 	refusals  refusals
+	missing   missingTopics
 	// forwarding serializes the forward requests of each origin, by its hash.
 	forwarding [256]sync.Mutex
 
@@ -144,6 +145,7 @@ func New(config Config) (*Service, error) {
 	f.topicType = newTopicType()
 	config.Server.Objects, config.Server.Log = f, f.log
 	config.Server.Allow = f.authorize
+	config.Server.Missing = f.noteMissing
 	config.Server.Authorizer = server.NewAuthorizer(config.Cluster, config.Certificates)
 	config.Server.NewSession = func() server.Session { return new(delivery.Burst) }
 	f.servers[RoleAll] = server.New(config.Server)

@@ -36,6 +36,8 @@ type Config struct {
 	AwaitStart func(ctx context.Context, events int) bool
 	// HeldDropped, if set, gets the number of oneway requests that such a connection has lost.
 	HeldDropped func(events int)
+	// Missing, if set, gets each oneway request whose object does not exist. It must not block or retain the request.
+	Missing func(r *Request)
 	// NewSession, if set, creates the [Session] of each connection.
 	NewSession func() Session
 	// Log may be nil.

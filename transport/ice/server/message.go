@@ -95,6 +95,8 @@ func (c *conn) dispatch(ctx context.Context, s Servant) {
 func (s *Server) execute(ctx context.Context, to Servant, r *Request, dst []byte) []byte {
 	before := len(dst)
 	switch err := s.authorize(to, r); {
+	case to == nil && r.Oneway() && s.config.Missing != nil:
+		s.config.Missing(r)
 	case to == nil:
 		dst = proto.AppendNotExist(dst, proto.StatusObjectNotExist, &r.Request)
 	case err != nil:

@@ -105,7 +105,7 @@ func (p *packets) batch(ctx context.Context, body []byte) error {
 }
 
 func (p *packets) dispatch(ctx context.Context) {
-	if s := p.locate(ctx); s != nil && s.Inline(&p.request) {
+	if s := p.locate(ctx); s == nil || s.Inline(&p.request) {
 		p.server.execute(ctx, s, &p.request, nil)
 	}
 }

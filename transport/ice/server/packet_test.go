@@ -3,6 +3,7 @@ package server
 import (
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 
 	"floe/transport/ice/proto"
@@ -10,7 +11,8 @@ import (
 
 func TestDatagramsRunOnlyValidInlineRequests(t *testing.T) {
 	o := newObjects()
-	s := New(Config{Objects: o})
+	var missing atomic.Int32
+	s := New(Config{Objects: o, Missing: func(*Request) { missing.Add(1) }})
 	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -44,6 +46,9 @@ func TestDatagramsRunOnlyValidInlineRequests(t *testing.T) {
 	}
 	if n := o.sink.twoway.Load(); n != 0 {
 		t.Errorf("twoway requests = %d, want 0", n)
+	}
+	if n := missing.Load(); n != 1 {
+		t.Errorf("requests for missing objects = %d, want 1", n)
 	}
 	if len(o.begun) != 0 {
 		t.Error("a datagram ran an operation that may wait")

@@ -35,9 +35,9 @@ var (
 
 // events exports the totals over all receivers, including closed ones. In every scrape, offered = delivered + dropped +
 // queued.
-func (s samples) events(stats delivery.Stats, heldDropped uint64) {
+func (s samples) events(stats delivery.Stats, heldDropped, withoutTopic uint64) {
 	total := stats.Total
-	s.put(eventsOffered, float64(total.Offered+heldDropped), "ice")
+	s.put(eventsOffered, float64(total.Offered+heldDropped+withoutTopic), "ice")
 	s.put(eventsDelivered, float64(total.Delivered), "ice")
 	s.put(eventsQueued, float64(total.Queued), "ice")
 	for _, reason := range delivery.Reasons() {
@@ -45,6 +45,7 @@ func (s samples) events(stats delivery.Stats, heldDropped uint64) {
 	}
 	s.put(eventsDropped, float64(total.Expired), "ice", delivery.ExpiredLabel)
 	s.put(eventsDropped, float64(heldDropped), "ice", "not_started")
+	s.put(eventsDropped, float64(withoutTopic), "ice", "no_topic")
 }
 
 // native exports the totals of native (connection-scoped) subscribers. Their counters are not read atomically, so the

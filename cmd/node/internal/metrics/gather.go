@@ -48,6 +48,7 @@ type Snapshot struct {
 	Findings      finding.List
 	Events        delivery.Stats
 	HeldDropped   uint64 // events that waited in vain for the node's start
+	WithoutTopic  uint64 // oneway Ice events for topics that did not exist
 	Budget        delivery.BudgetStats
 	Native        native.Stats
 	Workers       func(topic, group string) int // of a durable queue group
@@ -85,7 +86,7 @@ func (g *gatherer) Describe(out chan<- *prometheus.Desc) {
 func (g *gatherer) Collect(out chan<- prometheus.Metric) {
 	s, now := samples{out}, g.snapshot()
 	s.findings(now.Findings)
-	s.events(now.Events, now.HeldDropped)
+	s.events(now.Events, now.HeldDropped, now.WithoutTopic)
 	s.topics(now.Events, now.View)
 	s.receivers(now.Events, now.View, now.Workers)
 	s.links(now.Events, now.View)

@@ -23,7 +23,8 @@ func (n *Node) metricsSnapshot() metrics.Snapshot {
 		Apps: n.manager.ExpectedApps(), View: n.cluster.View(), Cluster: n.cluster.Figures(), LeaderStatus: n.leaderStatus(),
 		Listeners: n.listenerStats(), Refused: n.ice.Refused(), NotAllowed: n.sockets.gate.counts(),
 		Errors: n.http.Stats().Errors, NBI: n.nbi.Stats(), Certificates: n.certificateExpiries(),
-		HeldDropped: n.heldDrops.events.Load(),
+		HeldDropped:  n.heldDrops.events.Load(),
+		WithoutTopic: n.ice.WithoutTopic(),
 	}
 }
 

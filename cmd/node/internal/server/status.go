@@ -48,6 +48,7 @@ func (n *Node) makeStatus() error {
 
 	s.add("the listeners", finding.Insecure, func() []string { return n.options.listenerWarnings(view()) })
 	s.add("the Ice clients that were refused", finding.Denied, n.gate.secure.warnings)
+	s.addMixed("the Ice events without a topic", n.ice.Findings)
 	s.add("the hand-overs", finding.Backlog, n.handover.Warnings)
 	s.add("the oneway subscribers", finding.Backlog, n.sender.Warnings)
 	s.add("the backlogs of links", finding.Backlog, n.linkGrowth.warnings)
