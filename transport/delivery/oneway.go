@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"floe/transport/delivery/internal/backlog"
 	"floe/transport/delivery/internal/spool"
 )
 
@@ -34,12 +35,14 @@ func (w whereRoom) offerToAll(receivers []*Receiver, ev *Event, now int64, b *Bu
 	case err == nil:
 		offerToAll(receivers, ev, now, b, t)
 		b.note(admission{ticket: w.budget.store.Ticket()})
-	case len(receivers) == 1: // as for every link
-		receivers[0].miss(err, t)
-	default:
+	case len(receivers) > 1: // never a link, which has a log of its own
 		for _, r := range receivers {
 			w.offer(r, ev, now, b, t)
 		}
+	case errors.Is(err, backlog.ErrOverShare):
+		receivers[0].miss(backlog.ErrHoldsShare, t)
+	default:
+		receivers[0].miss(err, t)
 	}
 }
 

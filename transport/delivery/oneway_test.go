@@ -74,7 +74,8 @@ func TestOnewayEventsPassAFullShareOnEveryPath(t *testing.T) {
 				}
 
 				lost := run.lossReports()
-				if len(lost) != 1 || !strings.HasPrefix(lost[0], `subscriber "s" of topic "a" missed 1000 events`) {
+				if len(lost) != 1 || !strings.HasPrefix(lost[0], `subscriber "s" of topic "a" missed 1000 events`) ||
+					!strings.HasSuffix(lost[0], "this receiver's backlog holds the space") {
 					t.Errorf("losses = %q", lost)
 				}
 				run.wantStatus(fmt.Sprintf(`subscriber "s" of topic "a" holds %d events`, stored), "")
@@ -89,6 +90,20 @@ func TestOnewayEventsPassAFullShareOnEveryPath(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReportOfMissedEventsOutlastsTheFullShare(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		stored := run.fillShare("a")
+		run.sendOneway(0, 3)
+		run.expect("a/s", 0, stored)
+
+		time.Sleep(2 * refusalShown)
+		run.wantStatus("this receiver's backlog holds the space", "")
+		run.sendOneway(3, 6, "a/s")
+		time.Sleep(lossShown - refusalShown)
+		run.wantStatus("", "")
+	})
 }
 
 func TestCopiesKeepTheirOrderThroughAPowerCut(t *testing.T) {

@@ -17,7 +17,12 @@ import (
 // A log that has used its share can still store copies for single cursors. Those divide one further share, so that many
 // absent readers take no more than one.
 
-var errOverShare = fmt.Errorf("%w for this topic, whose backlog has used its share", ErrFull)
+var (
+	// ErrOverShare is the error of [Log.CheckShare].
+	ErrOverShare = fmt.Errorf("%w for this topic, whose backlog has used its share", ErrFull)
+	// ErrHoldsShare replaces it for the cursor that has caused it.
+	ErrHoldsShare = fmt.Errorf("%w for this topic, and this receiver's backlog holds the space", ErrFull)
+)
 
 // ErrNoBeside means that [Store.WriteBeside] has found no room.
 var ErrNoBeside = errors.New("the spool has no room for more failed events")
@@ -65,7 +70,7 @@ func (l *Log) CheckShare(bytes int64) error {
 	}
 	if s.overShare(h, bytes) {
 		l.refused.Store(bytes)
-		return errOverShare
+		return ErrOverShare
 	}
 	l.refused.Store(0)
 	h.added += bytes
@@ -91,8 +96,10 @@ func (c *Cursor) CheckCopy(bytes int64) error {
 		return nil
 	}
 
-	holdsTheSpace := c.unconfirmed().Offset > h.held/2
-	if holdsTheSpace || c.ownBytes(h.sharedDisks)+bytes > s.share()/int64(l.durables) {
+	if c.unconfirmed().Offset > h.held/2 {
+		return ErrHoldsShare
+	}
+	if c.ownBytes(h.sharedDisks)+bytes > s.share()/int64(l.durables) {
 		return err
 	}
 	return nil
