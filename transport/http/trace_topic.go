@@ -174,7 +174,7 @@ func (t *topicTrace) incoming(to *topics.Topic, links []api.IncomingLink) {
 	for _, l := range links[:min(len(links), maxIncomingLines)] {
 		link := api.TraceLink{To: l.To, Cost: l.Cost, Passes: topics.Passes(l.Cost, t.out.Cost)}
 		if l.Denied && link.Passes {
-			t.why("%s -> %s: dropped, %s lacks publish on it", l.From, name, cmp.Or(l.Principal, "the sender"))
+			t.why("%s -> %s: waits at the sender, %s lacks publish on it", l.From, name, cmp.Or(l.Principal, "the sender"))
 			continue
 		}
 		t.why("%s", linkText(targetText(l.From, l.Cluster), link, t.out.Cost))

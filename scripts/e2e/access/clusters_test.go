@@ -32,6 +32,6 @@ func TestClusterHasOnePrincipalWhateverItIsRegisteredAs(t *testing.T) {
 	poll.Until(t, "the link is a client", func() bool { return strings.Contains(east.admin("clients", "--json"), "cluster:west") })
 	wantText(t, "standard error", east.as(east.root, "access", "grant", "cluster:west").Stderr, "+ access grant cluster:west\n")
 	east.refused(east.root, "cluster:west lacks publish", "access", "check", "cluster:branch", "publish", "b.x")
-	wantPart(t, "trace", east.admin("trace", "topic", "b.x"), "branch/b.x -> b.x: dropped, cluster:west lacks publish")
+	wantPart(t, "trace", east.admin("trace", "topic", "b.x"), "branch/b.x -> b.x: waits at the sender, cluster:west lacks publish")
 	wantPart(t, "links", east.as(east.root, "links", "--incoming").Stderr, "branch is the principal cluster:west")
 }

@@ -45,7 +45,7 @@ type IncomingLink struct {
 	Cluster string `json:"cluster,omitempty"`
 	// Principal is the name of that cluster in grants, if it sends over TLS.
 	Principal string `json:"principal,omitempty"`
-	// Denied is true if the link's events are dropped, because its sender lacks publish on the target.
+	// Denied is true if the link's events wait at its sender, which lacks publish on the target.
 	Denied bool `json:"denied,omitempty"`
 }
 

@@ -314,7 +314,7 @@ func NoteLinkAccess(s *command.Session, links []api.IncomingLink) {
 			console.Fprintf(s.Err, "the cluster %s is the principal %s\n", l.Cluster, l.Principal)
 		}
 		if l.Denied {
-			s.Warn("warning", fmt.Errorf("the events from %s are dropped: %s lacks publish on %q", l.From, cmp.Or(l.Principal, "the sender"), l.To))
+			s.Warn("warning", fmt.Errorf("the events from %s wait in that cluster: %s lacks publish on %q", l.From, cmp.Or(l.Principal, "the sender"), l.To))
 		}
 	}
 }
