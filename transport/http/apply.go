@@ -49,7 +49,7 @@ func (s *applyService) applyFiles(ctx context.Context, r *http.Request, req api.
 func (s *applyService) engine(r *http.Request) apply.Engine {
 	node := applyNode{s, requestState{s.replica, r}}
 	return apply.Engine{State: node, Observer: node, Clusters: s.planner.clusters, ProbeIceLink: s.probeIceLink,
-		RouteOptions: s.routeOptions, WireError: wireError}
+		RouteOptions: s.routeOptions, WireError: wireError, Transient: s.planner.transient}
 }
 
 func (s *applyService) showSlice(v *fsm.View, _ query) (api.Slice, error) {

@@ -150,13 +150,16 @@ func (s *backupService) readRestore(ctx context.Context, r *http.Request) (req r
 }
 
 // preview returns the state that the restore would make of its target.
-func (req restoreRequest) preview() (*fsm.View, error) {
+func (s *backupService) preview(req restoreRequest) (*fsm.View, error) {
 	after, err := req.commit.Preview(req.Target, req.Backup)
 	if errors.Is(err, fsm.ErrLockout) {
 		return nil, errorf(api.InUse, "the backup's access leaves this cluster without an administrator; first run floe token add NAME "+
 			"--role cluster and then restore with --with-access, or restore with --with-access=false (over HTTP: with_access=true or false)")
 	}
-	return after, err
+	if err != nil {
+		return nil, err
+	}
+	return after, s.planner.transient.CheckRestored(after)
 }
 
 func restoringError() error {
@@ -176,7 +179,7 @@ func (s *backupService) planRestore(ctx context.Context, r *http.Request) (api.P
 	if searches {
 		s.searchOriginal(ctx, &req)
 	}
-	after, err := req.preview()
+	after, err := s.preview(req)
 	if err != nil {
 		return api.Plan{}, err
 	}
@@ -202,7 +205,7 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 		return api.Restored{}, err
 	}
 	s.searchOriginal(ctx, &req)
-	after, err := req.preview()
+	after, err := s.preview(req)
 	if err != nil {
 		return api.Restored{}, err
 	}

@@ -18,6 +18,7 @@ import (
 	"floe/transport/federation"
 	"floe/transport/http/api"
 	"floe/transport/http/top"
+	"floe/transport/http/transient"
 	"floe/transport/ice/proto"
 	"floe/transport/internal/failed"
 	"floe/transport/standing"
@@ -221,6 +222,8 @@ type Config struct {
 	// FindOriginal returns evidence that a backup's cluster still runs, or "". addresses are the peer addresses in the
 	// backup.
 	FindOriginal func(ctx context.Context, backup *fsm.View, addresses []string) string
+	// Transient is set if the node forgets its state. The API then refuses restores and dry runs as Cluster refuses proposals.
+	Transient *transient.Service
 	// TLS, if set, makes Serve use TLS. It must verify client certificates, because the server does not do so again.
 	TLS *tls.Config
 	// Certificates, if set, has the CAs that must keep vouching for the certificates of open connections.

@@ -64,7 +64,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		listCertificates: c.ListCertificates, memberCertificates: c.MemberCertificates}
 	incoming := newIncomingService(c, r)
 	plans := &planner{replica: r, backlogs: c.Backlogs, clusters: c.Clusters, incoming: incoming, clients: c.Clients,
-		census: grants.census, tls: c.TLS != nil}
+		census: grants.census, tls: c.TLS != nil, transient: c.Transient}
 	grants.planner = plans
 	events := &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, converter: c.Converter,
 		sizeMax: c.EventSizeMax, redeliver: c.Redeliver}

@@ -21,6 +21,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/federation"
 	"floe/transport/http/api"
+	"floe/transport/http/transient"
 	"floe/transport/internal/diskfault"
 	"floe/transport/routeload"
 	"floe/transport/seldom"
@@ -68,6 +69,8 @@ var kinds = map[topics.Kind]api.Kind{
 	fsm.ErrBackup:        api.BadRequest,
 	fsm.ErrOutdated:      api.NotReady,
 	fsm.ErrForgotten:     api.UnknownOutcome,
+
+	transient.ErrTransient: api.BadRequest,
 }
 
 // codes maps the error codes of package cluster to API error kinds. A test checks that it is complete.

@@ -15,6 +15,7 @@ import (
 	"floe/topics/subject"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
+	"floe/transport/http/transient"
 )
 
 // maxNamedClients limits the NATS and HTTP subscribers that a plan describes. The others are only counted.
@@ -32,6 +33,8 @@ type planner struct {
 	clients  Clients
 	census   func(context.Context, *fsm.View) *census
 	tls      bool
+	// transient is nil unless the node forgets its state.
+	transient *transient.Service
 	// noContact is set for a caller who must not make the node contact other clusters.
 	noContact bool
 }
@@ -53,6 +56,10 @@ func (p *planner) try(ctx context.Context, v *fsm.View, op fsm.Op) (plan.Transit
 	if err := v.Permits(permissionsIn(ctx), op); err != nil {
 		return plan.Transition{}, err
 	}
+	if err := p.transient.Check(op); err != nil {
+		return plan.Transition{}, err
+	}
+
 	after, _, err := v.Simulate(op)
 	t := p.transition(ctx, v, after)
 	t.ByName = op.Kind().RemovesByName()

@@ -78,6 +78,10 @@ func (s *tokenService) planAdd(ctx context.Context, r *http.Request, req api.New
 	if err != nil {
 		return api.Plan{}, err
 	}
+	if err := s.planner.transient.Check(op); err != nil {
+		return api.Plan{}, err
+	}
+
 	after, _, err := v.Simulate(op)
 	if err != nil {
 		return api.Plan{}, explainRefusedToken("add", err)

@@ -34,7 +34,7 @@ var table = []struct {
 		{Honoured, "SERVICE.Discard.Interval", "sets --discard-interval, and with 0 every failure counts; unlike IceStorm, floe delivers the events of an outage afterwards: floe policy set PATTERN --max-age 5s drops old ones", nil},
 		{Honoured, "SERVICE.Send.Timeout", "sets --send-timeout, which with Ice 3.8 limits a whole call; -1 is no limit", nil},
 		{Honoured, "SERVICE.Send.{QueueSizeMax,QueueSizeMaxPolicy}", "sets --queue-events and --queue-policy", nil},
-		{Honoured, "SERVICE.Transient", "state is kept in a temporary directory, unless the data directory already has some", nil},
+		{Honoured, "SERVICE.Transient", "state is kept in a temporary directory, and durable policies, tokens and access rules are refused, unless the data directory already has state", nil},
 		{Honoured, "SERVICE.LMDB.Path", "the database to import; in place of icebox, floe keeps its data in a subdirectory", nil},
 		{Unsupported, "Freeze.DbEnv.*.DbHome", "floe cannot import a database of Ice 3.6; without LMDB.Path, it keeps its data in a subdirectory; irrelevant if the entry point names 3.7 or later, unless floe's state is already there", nil},
 		{Honoured, "SERVICE.{NodeId,Nodes.*}", "the replicas form one cluster; in place of icebox, the peer port admits only their hosts and those of members", nil},

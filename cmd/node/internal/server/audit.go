@@ -14,6 +14,7 @@ import (
 	"floe/fsm"
 	"floe/topics/access"
 	floehttp "floe/transport/http"
+	"floe/transport/http/transient"
 )
 
 // audited wraps the cluster for the protocol adapters. It times every change that a client requests, and writes an
@@ -25,7 +26,24 @@ type audited struct {
 	propose func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 }
 
-func (n *Node) audited() audited { return audited{n.cluster, n.audit, n.changes, n.cluster.Propose} }
+func (n *Node) audited() audited { return audited{n.cluster, n.audit, n.changes, n.proposeIfKept} }
+
+// proposeIfKept proposes op, unless the node is transient and must not forget what op sets.
+func (n *Node) proposeIfKept(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
+	if err := n.options.transientService().Check(op); err != nil {
+		return fsm.Result{}, err
+	}
+	return n.cluster.Propose(ctx, op, from)
+}
+
+// transientService returns nil if the node keeps its state.
+func (o *options) transientService() *transient.Service {
+	s := &o.IceService
+	if s.Transient == nil {
+		return nil
+	}
+	return &transient.Service{Name: s.Name, Property: s.Transient.Name, PathProperty: s.PathProperty()}
+}
 
 // newChanges returns the histogram of change latencies. Its buckets range from 1 ms (a fast disk) to 16 s (longer than
 // any client waits).

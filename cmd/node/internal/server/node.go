@@ -295,6 +295,7 @@ func (n *Node) makeHTTP() error {
 		Program:        n.options.Version,
 		PeerAddress:    peerAddress,
 		FindOriginal:   n.findOriginal,
+		Transient:      n.options.transientService(),
 
 		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes, n.denials.counts,
 			unclaimedReplies(n.native.UnclaimedReplies),

@@ -111,6 +111,9 @@ func (e Engine) plan(ctx context.Context, d *desired, req api.ApplyFiles) (*appl
 	if err := p.compare(d, e.RouteOptions); err != nil {
 		return nil, err
 	}
+	if err := e.Transient.Check(fsm.Batch{Ops: slices.Concat(p.groups...)}); err != nil { // before the first of several steps
+		return nil, err
+	}
 	if err := p.verify(ctx); err != nil {
 		return nil, err
 	}

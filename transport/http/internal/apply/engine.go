@@ -16,6 +16,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/http/internal/imported"
 	"floe/transport/http/internal/linktarget"
+	"floe/transport/http/transient"
 )
 
 // Engine applies the files of one caller.
@@ -29,6 +30,8 @@ type Engine struct {
 	RouteOptions func(*fsm.View) routing.Options
 	// WireError converts an error to the form that the client receives.
 	WireError func(error) *api.Error
+	// Transient is set if the node forgets its state.
+	Transient *transient.Service
 }
 
 // State reads and changes the replicated state on behalf of the caller.
