@@ -2,12 +2,11 @@ package http
 
 import (
 	"context"
-	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"floe/fsm"
+	"floe/topics/subject"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
 )
@@ -44,9 +43,8 @@ func (s *topicService) setPolicy(ctx context.Context, r *http.Request, req api.P
 	v := s.replica.View().VisibleTo(permissionsIn(ctx))
 	stored := PolicyToAPI(p.StoredAt(v.Version))
 	var warnings []string
-	isPartial := func(part string) bool { return len(part) > 1 && strings.ContainsAny(part, "*>") }
-	if slices.ContainsFunc(strings.Split(p.Pattern, "."), isPartial) && len(plan.Matching(v.Graph, []string{p.Pattern})) == 0 {
-		warnings = append(warnings, fmt.Sprintf("a wildcard is a whole part between dots, so %q matches only that very name", p.Pattern))
+	if subject.HasFalseWildcard(p.Pattern) && len(plan.Matching(v.Graph, []string{p.Pattern})) == 0 {
+		warnings = append(warnings, subject.FalseWildcardWarning(p.Pattern))
 	}
 	if p.Unlimited() && stored.KeepSeconds != 0 {
 		warnings = append(warnings, "--keep has a limit until all nodes are upgraded; set the policy again then to lift it")

@@ -11,6 +11,7 @@ import (
 
 	"floe/fsm"
 	"floe/topics/access"
+	"floe/topics/subject"
 	"floe/transport/certs"
 	"floe/transport/http/internal/nearnames"
 )
@@ -144,10 +145,8 @@ func patternMistake(v *fsm.View, pattern string) string {
 	if _, registered := v.Cluster(cluster); registered {
 		pattern = rest
 	}
-	for part := range strings.SplitSeq(pattern, ".") {
-		if len(part) > 1 && strings.ContainsAny(part, "*>") {
-			return "* and > are wildcards only as a whole part between dots, or after CLUSTER/ for a registered cluster"
-		}
+	if subject.HasFalseWildcard(pattern) {
+		return subject.WildcardRule + ", or after CLUSTER/ for a registered cluster"
 	}
 	return ""
 }

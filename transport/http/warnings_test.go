@@ -63,7 +63,7 @@ func TestResponsesCarryTheWarningsOfTheCommands(t *testing.T) {
 	for _, row := range []struct{ request, want string }{
 		{`POST /v1/links {"from":"a.x","to":"secret"}`, `"warnings":["the link from the durable topic 'a.x'`},
 		{`POST /v1/links {"from":"secret","to":"a.x","cost":3}`, ""},
-		{`POST /v1/policies {"pattern":"a*","durable":true}`, `"warning":"a wildcard is a whole part`},
+		{`POST /v1/policies {"pattern":"a*","durable":true}`, `"warning":"the pattern a*: * and`},
 		{`POST /v1/policies {"pattern":"c*","durable":true}`, ""},
 		{`POST /v1/policies {"pattern":"b.*","durable":true}`, ""},
 		{`POST /v1/clusters {"name":"east","addresses":["east:7400"]}`, ""},

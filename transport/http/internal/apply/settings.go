@@ -13,6 +13,7 @@ import (
 
 	"floe/fsm"
 	"floe/topics/access"
+	"floe/topics/subject"
 	"floe/transport/http/api"
 )
 
@@ -216,6 +217,9 @@ func (p *applyPlan) policies(desired map[string]setting[fsm.Policy]) (ops []fsm.
 	for _, pattern := range slices.Sorted(maps.Keys(desired)) {
 		if want := desired[pattern].value.StoredAt(p.all.Version); want != current[pattern] {
 			ops = append(ops, fsm.SetPolicy{Policy: want})
+			if warning := subject.FalseWildcardWarning(pattern); warning != "" {
+				p.warn("%s", warning)
+			}
 		}
 	}
 	return ops

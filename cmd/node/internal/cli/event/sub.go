@@ -17,6 +17,7 @@ import (
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
+	"floe/topics/subject"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 	"floe/transport/http/eventargs"
@@ -49,6 +50,11 @@ func runSub(ctx context.Context, s *command.Session, c *command.Call) error {
 	}
 	if c.Bool("match") {
 		to.Topics, to.Patterns = nil, c.Args
+		for _, pattern := range to.Patterns {
+			if warning := subject.FalseWildcardWarning(pattern); warning != "" {
+				s.PrintWarnings([]string{warning})
+			}
+		}
 	}
 	p := eventPrinter{Session: s, definitions: definitions, wantsValues: to.Values, terminal: console.WritesToTerminal(s.Out),
 		limit: limit, lines: &lineBuffer{to: s.Out, failed: func() {}}}

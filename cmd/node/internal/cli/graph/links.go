@@ -3,6 +3,7 @@ package graph
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -227,6 +228,7 @@ func runLinks(ctx context.Context, s *command.Session, c *command.Call) error {
 			s.Linef("%s to %s with cost %d", l.From, l.To, l.Cost)
 		}
 		noteIceAddresses(s, all)
+		noteTargetsWithSlashes(s, all)
 		warnUnencrypted(s, all...)
 		noteLinksFromClusters(ctx, s, topic)
 	})
@@ -240,6 +242,37 @@ func noteIceAddresses(s *command.Session, links []api.Link) {
 			console.Fprintf(s.Err, "through Ice: %s to %s at %q\n", l.From, l.To, l.At)
 		}
 	}
+}
+
+// noteTargetsWithSlashes says where each target with a slash is, if some topic has a slash in its own name. Otherwise a
+// slash always follows a cluster. It writes to stderr, as noteIceAddresses does.
+func noteTargetsWithSlashes(s *command.Session, links []api.Link) {
+	hasOwnSlash := func(l api.Link) bool {
+		_, topic := splitTarget(l)
+		return strings.Contains(l.From+topic, "/")
+	}
+	links = slices.DeleteFunc(slices.Clone(links), func(l api.Link) bool { return l.Remote == api.ToMessages })
+	if !slices.ContainsFunc(links, hasOwnSlash) {
+		return
+	}
+
+	for _, l := range links {
+		switch cluster, topic := splitTarget(l); {
+		case cluster != "":
+			console.Fprintf(s.Err, "to another cluster: %s to the topic %q of %s\n", l.From, topic, cluster)
+		case l.Remote == "" && strings.Contains(topic, "/"):
+			console.Fprintf(s.Err, "within this cluster: %s to the topic %q\n", l.From, topic)
+		}
+	}
+}
+
+// splitTarget returns the cluster or Ice server of a link's target, which is "" for a local one, and the topic's own name.
+func splitTarget(l api.Link) (cluster, topic string) {
+	if l.Remote == "" {
+		return "", l.To
+	}
+	cluster, topic, _ = strings.Cut(l.To, "/")
+	return cluster, topic
 }
 
 func listIncoming(ctx context.Context, s *command.Session, topic string) error {
