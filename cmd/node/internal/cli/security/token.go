@@ -121,7 +121,7 @@ func runTokenAdd(ctx context.Context, s *command.Session, c *command.Call) error
 		need := roleFor(req.Grant)
 		if !c.Flags.Changed("role") {
 			req.Role = string(need)
-		} else if !fsm.Role(req.Role).Includes(need) {
+		} else if !fsm.Role(req.Role).Includes(need) && !onlySeesNames(req) {
 			s.Warn("warning", fmt.Errorf("the role %s covers only a part of this grant; it needs %s", req.Role, need))
 		}
 	}
@@ -147,6 +147,13 @@ func runTokenAdd(ctx context.Context, s *command.Session, c *command.Call) error
 	plan, _ := s.Client.SetGrant(ctx, api.Grant{Who: "token:" + req.Name, Permissions: *req.Grant}, true) // only for its warnings
 	warnOfAccess(s, api.GrantChanged{Warnings: plan.Warnings})
 	return nil
+}
+
+// onlySeesNames reports whether a token is the manual's for Prometheus. Its grant shows it every topic, and its role is meant
+// to keep it from publishing.
+func onlySeesNames(req api.NewToken) bool {
+	g := req.Grant
+	return req.Role == string(fsm.RoleRead) && slices.Equal(g.Publish, []string{">"}) && len(g.Subscribe)+len(g.Manage) == 0
 }
 
 // roleFor returns the lowest role that can use all of p.
