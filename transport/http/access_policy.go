@@ -90,7 +90,7 @@ func (s *grantService) suspensionWarnings(ctx context.Context, t plan.Transition
 			return false
 		}
 		for _, pattern := range c.Subscriptions {
-			if !strings.HasPrefix(pattern, "_INBOX") && len(next.Narrow(access.Subscribe, pattern)) == 0 {
+			if !isInbox(pattern) && len(next.Narrow(access.Subscribe, pattern)) == 0 {
 				named = append(named, fmt.Sprintf("%.200q of %s at %s", pattern, c.ID, c.Address))
 				found = true
 			}
@@ -102,6 +102,9 @@ func (s *grantService) suspensionWarnings(ctx context.Context, t plan.Transition
 	}
 	return warnings
 }
+
+// isInbox reports whether a NATS subscription is for replies, which need no permission.
+func isInbox(pattern string) bool { return strings.HasPrefix(pattern, "_INBOX") }
 
 // findClients returns the connections that are subject to grants and meet a condition. The warnings say why there may
 // be more. It leaves half of the request's time for the change.

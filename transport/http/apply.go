@@ -31,7 +31,7 @@ type applyService struct {
 func (s *applyService) apply(ctx context.Context, r *http.Request, req api.Apply) (api.Applied, error) {
 	applied, err := s.applyFiles(ctx, r, api.ApplyFiles{
 		Files: []api.File{{Name: "the script", Text: req.Script}}, Prune: req.Prune, AllowEmpty: req.AllowEmpty, Check: req.Check,
-		AllowWidening: req.AllowWidening, Takeover: req.Takeover,
+		AllowWidening: req.AllowWidening, AllowLoss: req.AllowLoss, Takeover: req.Takeover,
 	})
 	applied.Plan = "" // this request cannot name one
 	return applied, err

@@ -62,13 +62,3 @@ func (n applyNode) Harm(ctx context.Context, before, after *fsm.View) api.Plan {
 func (n applyNode) GrantChecker(ctx context.Context, v *fsm.View) func(access.Grant) []string {
 	return n.grants.census(ctx, v).warnings
 }
-
-func (n applyNode) ConnectedTopics(ctx context.Context) map[string]bool {
-	ctx, cancel := timeShare(ctx, 4)
-	defer cancel()
-	connected := map[string]bool{}
-	for _, count := range n.planner.clients.CountSubscribers(ctx, nil).Topics {
-		connected[count.Name] = count.Protocols["nats"]+count.Protocols["http"] > 0
-	}
-	return connected
-}

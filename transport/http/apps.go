@@ -124,10 +124,12 @@ func forgetting(f *derive.Facts, endpoint string) (changes []derive.Change, ids 
 }
 
 func (s *appService) isConnected(ctx context.Context, name string) bool {
-	return slices.ContainsFunc(s.apps.Apps(ctx), func(a api.App) bool {
-		getsTables := a.State != "unreachable" || a.Source != "" // perhaps another process, at its address
-		return a.Name == name && getsTables && a.State != "standby"
-	})
+	return slices.ContainsFunc(s.apps.Apps(ctx), func(a api.App) bool { return a.Name == name && getsTables(a) })
+}
+
+func getsTables(a api.App) bool {
+	isReached := a.State != "unreachable" || a.Source != "" // perhaps another process, at its address
+	return isReached && a.State != "standby"
 }
 
 func (s *appService) showRelay(v *fsm.View, _ query) (api.Relay, error) {

@@ -311,12 +311,36 @@ func TestQueriesForClientsCarryTheGrant(t *testing.T) {
 	w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.Clients = clients })
 	for request, want := range map[string]string{
 		"GET /v1/clients?match=a.*&protocol=ice&node=n1": "a.*[ice]n1", "GET /v1/trace/topic?topic=a.subject": "a.subject[nats http]",
-
-		`POST /v1/apply {"script":"create a.y","prune":true,"check":true}`: "a.x[nats http]",
 	} {
 		body := w.withToken(t, "team", request)
 		if q := clients.last; fmt.Sprint(q.Match, q.Protocols, q.Node) != want || q.Limit == 0 || q.Permissions.Allows(access.See, "secret") {
 			t.Errorf("%s asked for %+v: %s", request, q, body)
+		}
+	}
+}
+
+// threeSubscribers has a subscriber of a.x, one of a hidden topic, and one of all topics.
+type threeSubscribers struct{ floehttp.Clients }
+
+func (threeSubscribers) List(_ context.Context, q floehttp.ClientQuery) (page api.Clients, _ error) {
+	for id, pattern := range map[string]string{"reader": "a.x", "outsider": "secret", "recorder": ">"} {
+		if pattern == ">" && q.Permissions != nil { // as a grant that names the topic would narrow it
+			pattern = "a.x"
+		}
+		page.Clients = append(page.Clients, api.Client{ID: id, Protocol: "nats", Subscriptions: []string{pattern}})
+	}
+	return page, nil
+}
+
+func TestPlanUnderAGrantNamesOnlyThoseWhoSubscribeToItsTopicsByName(t *testing.T) {
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.Clients = threeSubscribers{} })
+	for request, want := range map[string]string{
+		"DELETE /v1/topics/plan?name=a.x":                                  `"connected":1,"clients":["reader at "]`,
+		`POST /v1/apply {"script":"create a.y","prune":true,"check":true}`: `"kept":["a.x"]`,
+	} {
+		body := w.withToken(t, "team", request)
+		if !strings.Contains(body, want) || strings.Contains(body, "secret") || strings.Contains(body, "outsider") {
+			t.Errorf("%s: got %s, want %s", request, body, want)
 		}
 	}
 }

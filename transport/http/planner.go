@@ -2,7 +2,6 @@ package http
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"floe/fsm"
 	"floe/topics"
-	"floe/topics/subject"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
 	"floe/transport/http/transient"
@@ -20,9 +18,6 @@ import (
 
 // maxNamedClients limits the NATS and HTTP subscribers that a plan describes. The others are only counted.
 const maxNamedClients = 20
-
-// maxNamedTopics keeps the request small that asks each node for the subscribers of the destroyed topics.
-const maxNamedTopics = 32
 
 // planner gives package plan what only running nodes know: backlogs, connections, certificates and other clusters.
 type planner struct {
@@ -140,36 +135,26 @@ func (p *planner) removed(ctx context.Context, op fsm.Op) api.Removed {
 	return out
 }
 
-// addConnected adds the NATS and HTTP subscribers of the destroyed topics to the losses.
+// addConnected adds to the losses the NATS and HTTP clients that subscribe to the destroyed topics by name.
 func (p *planner) addConnected(ctx context.Context, out *api.Plan, destroyed map[string]bool) {
-	var names []string // nil stands for all topics
-	if len(destroyed) <= maxNamedTopics {
-		names = slices.Sorted(maps.Keys(destroyed))
-	}
-	counts, room := p.clients.CountSubscribers(ctx, names), maxNamedClients
-	for _, m := range counts.Missing {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("the NATS and HTTP subscribers of node %s are not listed: %s", m.Node, m.Reason))
-	}
-	for _, count := range counts.Topics {
-		connected := count.Protocols["nats"] + count.Protocols["http"]
-		if !destroyed[count.Name] || connected == 0 {
+	found := findNamedSubscribers(ctx, p.clients)
+	out.Warnings = append(out.Warnings, found.gaps...)
+
+	room := maxNamedClients
+	for _, topic := range slices.Sorted(maps.Keys(destroyed)) {
+		clients := found.byTopic[topic]
+		if len(clients) == 0 {
 			continue
 		}
-		i, found := slices.BinarySearchFunc(out.Losses, count.Name, func(l api.Loss, name string) int { return strings.Compare(l.Topic, name) })
-		if !found {
-			out.Losses = slices.Insert(out.Losses, i, api.Loss{Topic: count.Name})
+
+		i, listed := slices.BinarySearchFunc(out.Losses, topic, func(l api.Loss, name string) int { return strings.Compare(l.Topic, name) })
+		if !listed {
+			out.Losses = slices.Insert(out.Losses, i, api.Loss{Topic: topic})
 		}
 		l := &out.Losses[i]
-		l.Connected = connected
-		if room <= 0 {
-			continue
-		}
-		page, _ := p.clients.List(ctx, ClientQuery{Permissions: permissionsIn(ctx), Limit: room, // on an error, the count remains
-			Match: string(subject.Append(nil, count.Name)), Protocols: []string{"nats", "http"}})
-		for _, c := range page.Clients {
-			l.Clients = append(l.Clients, fmt.Sprintf("%s at %s", c.ID, c.Address))
-		}
-		room -= connected
+		l.Connected = len(clients)
+		l.Clients = append(l.Clients, clients[:min(len(clients), room)]...)
+		room -= len(l.Clients)
 	}
 }
 

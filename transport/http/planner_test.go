@@ -15,6 +15,7 @@ import (
 	"floe/topics/access"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
+	"floe/transport/http/transient"
 )
 
 func TestEveryPreviewListsTheSameLossesAndChangesNothing(t *testing.T) {
@@ -22,13 +23,13 @@ func TestEveryPreviewListsTheSameLossesAndChangesNothing(t *testing.T) {
 	w.ApplyFiles(t, apitest.Files("g", "create A; policy set orders --durable"))
 	earlier := w.group.View().Index
 	w.group.Must(fsm.CreateTopic{Name: "orders"})
-	w.group.Must(apitest.SubscribeOp("orders", "s", ""))
+	w.group.Must(apitest.SubscribeOp("orders", "s", "10.0.0.1"))
 	index := w.group.View().Index
 	for _, c := range []step{
 		{method: "DELETE", path: "/v1/topics/plan?name=orders"},
 		{method: "DELETE", path: "/v1/subscribers/plan?topic=orders&identity=s"},
 		{method: "POST", path: "/v1/revert", body: api.Revert{To: earlier, Check: true}},
-		{method: "POST", path: "/v1/apply/files", body: apitest.Checking(apitest.Pruning(apitest.Files("g", "create A")))},
+		{method: "POST", path: "/v1/apply/files", body: apitest.Checking(apitest.Files("g", "access grant 10.0.0.1"))},
 	} {
 		_, body, _ := w.Do(t, c.method, c.path, c.body)
 		listed := strings.Contains(body, `"losses":[{"topic":"orders","subscribers":["s"],"discarded":`) && strings.Contains(body, `"durable":true`)
@@ -58,6 +59,7 @@ func TestRandomPruningMatchesItsDryRunAndWidensOnlyOnRequest(t *testing.T) {
 		_, _ = w.group.Propose(t.Context(), apitest.SubscribeOp("t0", "s", "10.1.0.1"), "") // the state may refuse it
 		req, before := apitest.Pruning(apitest.Files("f", script)), w.group.View()
 		req.AllowWidening = r.IntN(3) == 0
+		req.AllowLoss = true
 		dry := w.ApplyFiles(t, apitest.Checking(req))
 		if dry.Refusal != "" {
 			refusals++
@@ -71,10 +73,9 @@ func TestRandomPruningMatchesItsDryRunAndWidensOnlyOnRequest(t *testing.T) {
 			t.Fatal(diff)
 		}
 		for who, c := range clients {
-			pruned := before.Grants.Of(who) != nil && !strings.Contains(script, who)
 			for _, topic := range []string{"t0", "t1", "t2"} {
 				gains := w.group.View().Grants.For(c).Allows(access.Subscribe, topic) && !before.Grants.For(c).Allows(access.Subscribe, topic)
-				if pruned && gains && !req.AllowWidening {
+				if gains && !req.AllowWidening {
 					t.Fatalf("%s gained %s by %q", who, topic, script)
 				}
 			}
@@ -139,5 +140,22 @@ func TestUndoSparesLinksAndSettingsThatChangedAgain(t *testing.T) {
 	}
 	if again := w.ApplyFiles(t, undo); len(again.Changes)+len(again.Removed) != 0 || len(again.Warnings) != 6 {
 		t.Errorf("%+v", again)
+	}
+}
+
+func TestTransientNodeRefusesInADryRunWhatItWouldForget(t *testing.T) {
+	w, other := newFixture(t, func(c *floehttp.Config) { c.Transient = &transient.Service{} }), newFixture(t)
+	other.ApplyFiles(t, apitest.Files("g", "policy set A --durable"))
+	backup := other.Send(t, "GET", "/v1/backup", nil).Body.String()
+
+	for _, c := range []step{
+		{path: "/v1/policies/plan", body: api.Policy{Pattern: "A", Durable: true}},
+		{path: "/v1/tokens/plan", body: api.NewToken{Name: "root", Role: "cluster"}},
+		{path: "/v1/apply", body: api.Apply{Script: "access grant 10.0.0.1", Check: true}},
+		{path: "/v1/restore/plan", body: backup},
+	} {
+		if status, body, _ := w.Do(t, "POST", c.path, c.body); status != 400 || !strings.Contains(body, "the service is transient") {
+			t.Errorf("%s: got %d %s", c.path, status, body)
+		}
 	}
 }

@@ -28,12 +28,16 @@ func awaitSetAside(t *testing.T, n *floetest.Node) {
 	waitUntil(t, "failed events", func() bool { return strings.Count(n.Must("failed", "show"), "\n") == durableEvents })
 }
 
-// writeOrphan stops a node that has set a backlog aside, because a prune has removed its topic.
+// writeOrphan stops a node that has set a backlog aside, because a revert has removed its topic. Up to v0.15.0,
+// a prune did that.
 func (r release) writeOrphan(t *testing.T) {
 	n := r.startNode(t)
+	n.Must("create", "B")
+	withoutA, err := n.Status()
+	noError(t, err)
 	addDurableSubscriber(t, n)
 	publishNumbered(t, n, 0, durableEvents)
-	r.run(t, "apply", "--addr", n.HTTP(), "--prune", "--yes", harness.TempFile(t, "create B\n"))
+	r.run(t, "revert", "--addr", n.HTTP(), "--to", fmt.Sprint(withoutA.AppliedIndex), "--yes")
 	awaitSetAside(t, n)
 	n.Stop()
 	pack(t, r.file("orphan.tar.gz"), nil, n)

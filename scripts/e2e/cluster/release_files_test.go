@@ -146,7 +146,8 @@ func undoableState(t *testing.T, n *floetest.Node) string {
 	return regexp.MustCompile(`(?m)^((?:topic|subscriber) .*) \d+$`).ReplaceAllString(stateText(t, n), "$1")
 }
 
-// writeUndo saves a node after an apply that has pruned routes and a topic with links and a subscriber, and the undo file.
+// writeUndo saves a node after an apply that has pruned routes and the links of a topic with a subscriber, and the undo file.
+// Up to v0.15.0, the topic goes too.
 func (r release) writeUndo(t *testing.T) {
 	n := r.startNode(t)
 	n.Must("create", "A", "B")

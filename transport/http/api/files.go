@@ -50,8 +50,10 @@ type ApplyFiles struct {
 	Match []string `json:"match,omitempty"`
 	// AllowEmpty permits Prune although a file has no command.
 	AllowEmpty bool `json:"allow_empty,omitempty"`
-	// AllowWidening permits Prune or an undo file to remove a grant although its principal gains access by that.
+	// AllowWidening permits ending the access default deny. It also lets Prune, an export or an undo file widen access.
 	AllowWidening bool `json:"allow_widening,omitempty"`
+	// AllowLoss permits a policy that may discard queued durable events. It also lets Prune or an export cut off running clients.
+	AllowLoss bool `json:"allow_loss,omitempty"`
 	// Takeover permits adding RMR listeners of which the cluster serves none yet, although another cluster may.
 	Takeover bool `json:"takeover,omitempty"`
 	// Check requests a dry run, which only reports the changes.
@@ -77,7 +79,7 @@ type Loss struct {
 	// Subscribers are the identities of Ice subscribers, and Links the targets of links to an external IceStorm.
 	Subscribers []string `json:"subscribers,omitempty"`
 	Links       []string `json:"links,omitempty"`
-	// Connected counts the NATS and HTTP subscribers of a destroyed topic. Clients describes the first few.
+	// Connected counts the NATS and HTTP clients that subscribe to a destroyed topic by name. Clients describes the first few.
 	Connected int      `json:"connected,omitempty"`
 	Clients   []string `json:"clients,omitempty"`
 	// Discarded is set if events are queued for what is removed.

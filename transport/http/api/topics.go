@@ -129,8 +129,10 @@ type Apply struct {
 	Prune bool `json:"prune,omitempty"`
 	// AllowEmpty permits Prune although the script has no command.
 	AllowEmpty bool `json:"allow_empty,omitempty"`
-	// AllowWidening permits Prune or an undo file to remove a grant although its principal gains access by that.
+	// AllowWidening permits ending the access default deny. It also lets Prune, an export or an undo file widen access.
 	AllowWidening bool `json:"allow_widening,omitempty"`
+	// AllowLoss permits a policy that may discard queued durable events. It also lets Prune or an export cut off running clients.
+	AllowLoss bool `json:"allow_loss,omitempty"`
 	// Takeover permits adding RMR listeners of which the cluster serves none yet, although another cluster may.
 	Takeover bool `json:"takeover,omitempty"`
 	// Check requests a dry run, which only reports the changes.
@@ -161,16 +163,20 @@ type Applied struct {
 	BreaksSlice bool `json:"breaks_slice,omitempty"`
 	// RaisesVersion is false; see [Plan].
 	RaisesVersion bool `json:"raises_version,omitempty"`
-	// Refusal is set in a dry run if the real apply would be refused because removing a grant widens access.
+	// Kept lists the topics that a prune leaves although the files do not name them, because they have subscribers or may have.
+	Kept []string `json:"kept,omitempty"`
+	// CutOff describes the running clients, and the moved links, because of which the change needs allow_loss.
+	CutOff []string `json:"cut_off,omitempty"`
+	// Refusal is set in a dry run if the real apply would be refused, for example without allow_widening or allow_loss.
 	Refusal string `json:"refusal,omitempty"`
-	// Undo is an undo file that takes back this apply alone. It is set after a removal, if the request had the header
-	// Floe-Undo and no file was due before the change.
+	// Undo is an undo file that takes back this apply alone. It is set after a removal or replacement, if the request had
+	// the header Floe-Undo and no file was due before the change.
 	Undo string `json:"undo,omitempty"`
 	// Plan identifies the changes of a dry run.
 	Plan string `json:"plan,omitempty"`
 	// NeedsUndoFile is true in a dry run if the change removes or replaces something that a revert cannot restore.
 	NeedsUndoFile bool `json:"needs_undo_file,omitempty"`
-	// RevertTo is set if something was removed, and a revert to this index undoes it and all later changes.
+	// RevertTo is set if something was removed or replaced, and a revert to this index undoes it and all later changes.
 	RevertTo uint64   `json:"revert_to,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 }

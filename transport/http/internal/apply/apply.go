@@ -39,7 +39,7 @@ func (e Engine) Apply(ctx context.Context, req api.ApplyFiles, receipt string) (
 	if err != nil {
 		return api.Applied{}, err
 	}
-	for range Attempts {
+	for attempt := 1; attempt <= Attempts; attempt++ {
 		p, err := e.plan(ctx, d, req)
 		if err == nil && !req.Check {
 			err = p.OfferUndo(receipt, p.permissions)
@@ -49,6 +49,9 @@ func (e Engine) Apply(ctx context.Context, req api.ApplyFiles, receipt string) (
 		}
 		if req.Check {
 			return p.out, nil
+		}
+		if attempt < Attempts { // busy clients must not prevent the change
+			p.requireUnchangedGraph()
 		}
 		err = e.commit(ctx, p, receipt != "")
 		if !IsConflict(err) {
@@ -89,7 +92,7 @@ func (e Engine) plan(ctx context.Context, d *desired, req api.ApplyFiles) (*appl
 		out: api.Applied{Changes: []api.Change{}, Index: v.Index, Applied: !req.Check, Warnings: slices.Clone(d.warnings)}}
 	p.requester = caller.Administrator
 	p.grantChecker = func() func(access.Grant) []string { return e.Observer.GrantChecker(ctx, p.after) }
-	p.connected = sync.OnceValue(func() map[string]bool { return e.Observer.ConnectedTopics(ctx) })
+	p.connected = sync.OnceValue(func() Subscribed { return e.Observer.Subscribed(ctx) })
 	discover, probe := e.Clusters.Discover, skipSilent(e.ProbeIceLink)
 	if caller.MayContact {
 		p.recreated = p.recreatedTargets(ctx, e.Clusters, d)
@@ -118,7 +121,7 @@ func (e Engine) plan(ctx context.Context, d *desired, req api.ApplyFiles) (*appl
 		return nil, err
 	}
 	p.out.NeedsUndoFile = req.Check && len(p.undoOps(p.permissions)) > 0
-	if err := p.report(e.Observer.Harm(ctx, p.all, p.after), d.listeners); err != nil {
+	if err := p.report(ctx, e.Observer, d); err != nil {
 		return nil, err
 	}
 	return p, p.describe(ctx)
@@ -143,10 +146,10 @@ func (e Engine) commit(ctx context.Context, p *applyPlan, savesUndo bool) error 
 			first = result.Index
 		}
 	}
-	if p.removes() && p.revertible && e.canRevert(ctx, first-1) {
+	if p.removesOrReplaces() && p.revertible && e.canRevert(ctx, first-1) {
 		p.out.RevertTo = first - 1
 	}
-	if p.removes() && p.revertible && savesUndo {
+	if p.removesOrReplaces() && p.revertible && savesUndo {
 		file, _ := encodeUndo(p.after, p.inverse(p.permissions)) // on an error, the revert remains
 		p.out.Undo = string(file)
 	}
@@ -193,7 +196,8 @@ func IsConflict(err error) bool {
 		return false
 	}
 	stale := slices.Contains(alreadyDone, refused.Kind) || refused.Kind == topics.ErrLinkExists || refused.Kind == fsm.ErrInUse
-	stale = stale || refused.Kind == fsm.ErrRoutes // a listener that another client has removed
+	stale = stale || refused.Kind == fsm.ErrChanged // see requireUnchangedGraph
+	stale = stale || refused.Kind == fsm.ErrRoutes  // a listener that another client has removed
 	return refused.Part > 0 && stale || refused.Kind == fsm.ErrRoutesChanged
 }
 

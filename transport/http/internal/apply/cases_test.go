@@ -1,12 +1,9 @@
 package apply_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
@@ -67,7 +64,9 @@ func TestScriptSetsAndExportKeepsTheAccessDefault(t *testing.T) {
 	w := newFixture(t)
 	w.group.Must(fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root")}})
 	for _, line := range []string{"access default deny", "access default allow"} {
-		applied := w.Send(t, "POST", "/v1/apply/files", apitest.Files("a", line), "Authorization", "Bearer root").Body.String()
+		req := apitest.Files("a", line)
+		req.AllowWidening = true
+		applied := w.Send(t, "POST", "/v1/apply/files", req, "Authorization", "Bearer root").Body.String()
 		export := w.Send(t, "GET", "/v1/export", "", "Authorization", "Bearer root").Body.String()
 		if !strings.Contains(export, line) || strings.Contains(applied, "widens") != strings.HasSuffix(line, "allow") {
 			t.Errorf("%s: %s%s", line, applied, export)
@@ -112,33 +111,6 @@ func TestRoutesFollowTheirTopicsUnlessTheyFreeOne(t *testing.T) {
 		if routesFirst := first.Kind() != fsm.KindBatch; routesFirst != want {
 			t.Errorf("%s: the first step is %T", script, first)
 		}
-	}
-}
-
-// connectedClients has 20 NATS and HTTP subscribers on each of three topics, and describes one.
-type connectedClients struct{ floehttp.Clients }
-
-func (connectedClients) CountSubscribers(context.Context, []string) api.SubscriberCounts {
-	counts := api.SubscriberCounts{Missing: []api.MissingNode{{Node: "n2", Reason: "down"}}}
-	for _, name := range []string{"A", "B", "C"} {
-		counts.Topics = append(counts.Topics, api.SubscriberCount{Name: name, Protocols: map[string]int{"nats": 19, "http": 1, "ice": 5}})
-	}
-	return counts
-}
-
-func (connectedClients) List(_ context.Context, q floehttp.ClientQuery) (api.Clients, error) {
-	return api.Clients{Clients: []api.Client{{ID: fmt.Sprint(q.Match, q.Limit, q.Protocols), Address: "h:1"}}}, nil
-}
-
-func TestDiffNamesSomeConnectedSubscribersAndCountsAll(t *testing.T) {
-	w := newFixture(t, func(c *floehttp.Config) { c.Clients = connectedClients{} })
-	if got := w.ApplyFiles(t, apitest.Files("g", "create A B C")); got.Warnings != nil || got.RevertTo != 0 {
-		t.Errorf("without removals: %+v", got)
-	}
-	got := w.ApplyFiles(t, apitest.Checking(apitest.Pruning(apitest.Files("g", "create A"))))
-	want := []api.Loss{{Topic: "B", Connected: 20, Clients: []string{"B20 [nats http] at h:1"}}, {Topic: "C", Connected: 20}}
-	if diff := cmp.Diff(want, got.Losses); diff != "" || len(got.Warnings) != 1 {
-		t.Error(diff, got.Warnings)
 	}
 }
 

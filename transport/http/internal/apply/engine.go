@@ -2,8 +2,8 @@
 // files, and writes and applies undo files. It knows nothing of HTTP.
 //
 // Start reading at [Engine.Apply]. It parses the files (input.go), compares them with the state, and tries the resulting
-// ops on a copy (plan.go). A dry run stops there, so it gives the verdict of a real apply. If the history could not
-// revert the change, the client first gets an undo file (undo.go). Only then are the ops proposed.
+// ops on a copy (plan.go). A dry run stops there, so it gives the verdict of a real apply (consent.go). If the
+// history could not revert the change, the client first gets an undo file (undo.go). Only then are the ops proposed.
 package apply
 
 import (
@@ -57,10 +57,23 @@ type Caller struct {
 type Observer interface {
 	// Harm returns the losses, risks and gains of a change between two complete states.
 	Harm(ctx context.Context, before, after *fsm.View) api.Plan
-	// ConnectedTopics returns the topics that have NATS or HTTP subscribers on a node that responds.
-	ConnectedTopics(ctx context.Context) map[string]bool
+	// Subscribed returns the NATS and HTTP clients that subscribe to topics by name.
+	Subscribed(ctx context.Context) Subscribed
+	// CutOff describes the connections and the links from other clusters that lose access in a change between two complete
+	// states, and the RMR applications that get no more routes. gaps says why there may be more.
+	CutOff(ctx context.Context, before, after *fsm.View) (clients, gaps []string)
+	// MayUseJSON describes connected NATS and HTTP clients. A node does not report which of them convert events.
+	MayUseJSON(ctx context.Context) []string
 	// GrantChecker returns a function that warns if a grant in v seems mistyped.
 	GrantChecker(ctx context.Context, v *fsm.View) func(access.Grant) []string
+}
+
+// Subscribed is the result of [Observer.Subscribed].
+type Subscribed struct {
+	// Clients describes the subscribers of each topic.
+	Clients map[string][]string
+	// Gaps says why there may be more, such as a node that does not respond.
+	Gaps []string
 }
 
 // Clusters queries other clusters.

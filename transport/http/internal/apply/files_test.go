@@ -155,7 +155,7 @@ func TestReviewedPlanHoldsAcrossAnInterruptionButNotAnotherDiff(t *testing.T) {
 	req := apitest.Pruning(apitest.Files("g", "create A N", "r", routeOut))
 	for _, meanwhile := range []func(){
 		func() { w.group.Must(fsm.CreateTopic{Name: "unreviewed"}) },
-		func() { w.group.Must(apitest.SubscribeOp("B", "unreviewed", "")) },
+		func() { w.group.Must(apitest.SubscribeOp("unreviewed", "s", "")) },
 		func() { w.ApplyFiles(t, apitest.Files("r", "updatert|start\nmse|2000|-1|h:2\nupdatert|end|1\n")) },
 	} {
 		reviewed := req
@@ -163,6 +163,7 @@ func TestReviewedPlanHoldsAcrossAnInterruptionButNotAnotherDiff(t *testing.T) {
 		meanwhile()
 		w.refuses(t, reviewed, "review the diff again")
 	}
+	w.group.Must(fsm.DestroyTopic{Name: "unreviewed"})
 	req.IfPlan = w.ApplyFiles(t, apitest.Checking(req)).Plan
 	w.group.Must(apitest.SubscribeOp("A", "unaffected", ""))
 	w.group.FailAfterNext(errors.New("down"))
@@ -205,13 +206,13 @@ func (tenQueued) Queued(_ context.Context, t *topics.Topic, serial uint64) *api.
 
 func TestDiffNamesTheSubscribersAndBacklogsThatGo(t *testing.T) {
 	w := configured(t, func(c *floehttp.Config) { c.Backlogs = tenQueued{} })
-	w.group.Must(apitest.SubscribeOp("A", "stays", ""), apitest.SubscribeOp("B", "denied", "10.0.0.2"), apitest.SubscribeOp("lab.x", "destroyed", ""),
+	w.group.Must(apitest.SubscribeOp("A", "stays", ""), apitest.SubscribeOp("B", "denied", "10.0.0.2"),
 		fsm.Link{From: "lab.x", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.T", Category: "Old"}}})
 	got := w.ApplyFiles(t, apitest.Checking(apitest.Pruning(apitest.Files("g", "create A B; access grant 10.0.0.2")))).Losses
 	want := []api.Loss{
 		{Topic: "A", Discarded: &api.Discarded{Topic: "A", Events: 10}},
 		{Topic: "B", Subscribers: []string{"denied"}, Discarded: &api.Discarded{Topic: "B", Events: 10}},
-		{Topic: "lab.x", Subscribers: []string{"destroyed"}, Links: []string{"Old/T"}, Discarded: &api.Discarded{Topic: "lab.x", Events: 100}},
+		{Topic: "lab.x", Links: []string{"Old/T"}, Discarded: &api.Discarded{Topic: "lab.x", Events: 100}},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"floe/fsm"
 	"floe/topics"
@@ -188,6 +189,9 @@ func (g *graphPlan) iceLink(req api.NewLink, old *topics.Link) error {
 		if sameTarget && old.Cost == req.Cost {
 			return nil
 		}
+		if !sameTarget && req.At != "" { // without an address, it is the conversion of a link to the same topic
+			g.moved = append(g.moved, fmt.Sprintf("the present target of the link from %q to %q", req.From, shownAs(req)))
+		}
 	}
 	op := fsm.Link{From: req.From, Remote: target, Cost: req.Cost, Replace: old != nil}
 	change := diff.Steps(g.view, op)[0]
@@ -261,12 +265,7 @@ func (g *graphPlan) existing(req api.NewLink) *topics.Link {
 // prune plans the removal of links and topics that the scripts do not mention. A link to another Ice server is kept
 // as long as its topic is, because applications make such links, and the exports of v0.11.0 and earlier lack them.
 func (g *graphPlan) prune() {
-	var gone []string
-	for t := range g.view.Graph.All() {
-		if !g.named[t.Name] && g.permissions.Allows(access.Manage, t.Name) && g.prunes(kindTopics, t.Name) {
-			gone, g.destroyed[t.Name] = append(gone, t.Name), true
-		}
-	}
+	gone := g.pruneTopics()
 	for t := range g.view.Graph.All() {
 		for _, l := range t.Links {
 			if !g.kept[l.Serial] {
@@ -278,6 +277,47 @@ func (g *graphPlan) prune() {
 		g.step(api.Change{Op: "destroy", From: name}, fsm.DestroyTopic{Name: name})
 	}
 	g.warnOfUnlisted()
+}
+
+// pruneTopics returns the topics that go. Files cannot declare a subscriber, so a topic that has one is kept, and so is any
+// topic while some subscribers are unknown. Its links and queue groups are pruned like those of a named topic.
+func (g *graphPlan) pruneTopics() (gone []string) {
+	var subscribed, inDoubt []string
+	for t := range g.view.Graph.All() {
+		if g.named[t.Name] || !g.permissions.Allows(access.Manage, t.Name) || !g.prunes(kindTopics, t.Name) {
+			continue
+		}
+
+		switch {
+		case len(t.Subscriptions) > len(t.Groups()) || len(g.connected().Clients[t.Name]) > 0:
+			subscribed = append(subscribed, t.Name)
+		case len(g.connected().Gaps) > 0:
+			inDoubt = append(inDoubt, t.Name)
+		default:
+			gone = append(gone, t.Name)
+			g.destroyed[t.Name] = true
+		}
+	}
+
+	g.keepTopics(subscribed, "it has subscribers")
+	if len(inDoubt) > 0 {
+		g.keepTopics(inDoubt, g.connected().Gaps[0])
+	}
+	slices.Sort(g.out.Kept)
+	return gone
+}
+
+// keepTopics reports topics that pruning leaves. It shares the warnings with other causes, so it counts most of a long list.
+func (g *graphPlan) keepTopics(names []string, reason string) {
+	g.out.Kept = append(g.out.Kept, names...)
+
+	shown := names[:min(len(names), maxWarnings/4)]
+	for _, name := range shown {
+		g.warn("not in the files, but kept: topic %q, because %s; add it to the files, or remove it with floe destroy", name, reason)
+	}
+	if more := len(names) - len(shown); more > 0 {
+		g.warn("not in the files, but kept: %s, which --json lists", api.Plural(more, "more topic"))
+	}
 }
 
 // warnOfUnlisted warns once, however many links are kept, because a check for drift repeats the warning at each run.

@@ -40,7 +40,7 @@ func TestApplyChangesAnIceLinkInPlace(t *testing.T) {
 			{"link A " + to + " 7", []api.Change{{Op: "cost", From: "A", To: to, Cost: 7, Was: 5, At: "@ one", WasAt: "@ one"}}},
 			{"link --at=@two A " + to + " 7", []api.Change{{Op: "cost", From: "A", To: to, Cost: 7, Was: 7, At: "@ two", WasAt: "@ one"}}},
 		} {
-			got := w.ApplyFiles(t, apitest.Pruning(apitest.Files("g", c.script)))
+			got := w.ApplyFiles(t, allowingLoss(apitest.Pruning(apitest.Files("g", c.script))))
 			if diff := cmp.Diff(c.want, got.Changes); diff != "" || got.Warnings != nil {
 				t.Errorf("%s: warnings %q, changes (-want +got):\n%s", c.script, got.Warnings, diff)
 			}
@@ -118,7 +118,7 @@ func TestUndoRestoresAnAddressUnlessItChangedAgain(t *testing.T) {
 	for later, want := range map[string]string{"@two": "@ one", "@three": "@ three"} {
 		w := newFixture(t)
 		w.ApplyFiles(t, apitest.Files("g", "create A B; link A Old/X --at @one"))
-		undo := w.applyWith(t, apitest.Pruning(apitest.Files("g", "link A Old/X --at @two")), "Floe-Undo", "ask").Undo
+		undo := w.applyWith(t, apitest.Files("g", "link A Old/X --at @two"), "Floe-Undo", "ask").Undo
 		w.ApplyFiles(t, apitest.Files("g", "link A Old/X --at "+later))
 		w.ApplyFiles(t, apitest.Files("undo", undo))
 		if _, links, _ := w.Do(t, "GET", "/v1/links", nil); !strings.Contains(links, want) {
@@ -137,7 +137,7 @@ func TestPruneKeepsALinkThatReturnsFromAClusterToAnAddress(t *testing.T) {
 	if converted.Remote.Cluster == "" {
 		t.Fatalf("the link does not lead to the cluster: %+v", converted.Remote)
 	}
-	w.ApplyFiles(t, apitest.Pruning(files))
+	w.ApplyFiles(t, allowingLoss(apitest.Pruning(files)))
 	links := w.group.View().Graph.Topic("A").Links
 	if len(links) != 1 || links[0].Serial != converted.Serial || links[0].Remote.Cluster != "" {
 		t.Errorf("after the return to the address, the links are %+v", links)

@@ -120,7 +120,9 @@ func TestAddingALineForATokenNeedsAnExceptionSoThatDeletingItPrunes(t *testing.T
 		t.Errorf("the check without a cluster returned %v", err)
 	}
 
-	w.applyWith(t, apitest.Files("access.txt", export+exceptions, "team.txt", grants), asRoot...)
+	complete := apitest.Files("access.txt", export+exceptions, "team.txt", grants)
+	complete.AllowWidening = true
+	w.applyWith(t, complete, asRoot...)
 	w.applyWith(t, apitest.Pruning(apitest.Files("access.txt", export+exceptions)), asRoot...)
 	if want := []string{"token:other"}; !slices.Equal(w.principals(), want) {
 		t.Errorf("grants of %q, want %q", w.principals(), want)
@@ -136,7 +138,7 @@ func TestKeepCostsLeavesOnlyTheCostsOfExistingLinksFromMatchingTopics(t *testing
 	job := apitest.Pruning(apitest.Files("graph.txt", `create a.x b c
 		link a.x b 1; link a.x east/X 1; link a.x --to-messages 100; link a.x Old/X 1 --at "tcp -h old -p 1"
 		link a.x Old/Y 1 --at "tcp -h new -p 1"; link a.x c 2; link b a.x 3`, "keep.txt", "keep costs other a.*"))
-	w.applyWith(t, job, asRoot...)
+	w.applyWith(t, allowingLoss(job), asRoot...)
 
 	want := `create a.x
 create b

@@ -66,12 +66,13 @@ type applyPlan struct {
 	remote       func(cluster, topic string) (topics.Remote, error)
 	linkIdentity func(linktarget.ClusterLink) (topics.Identity, error)
 	recreated    map[uint64]*topics.Remote // see recreatedTargets
-	connected    func() map[string]bool    // see Observer
+	connected    func() Subscribed         // see Observer
 	imports      imported.Keeper
 
 	peers     map[string]fsm.Peer // the clusters that it registers
 	destroyed map[string]bool     // topics
 	pruned    map[string]int      // by kind
+	moved     []string            // describes the links that get another address
 	groups    [][]fsm.Op          // all ops but the routes; each group must be atomic
 	routes    *fsm.ChangeRoutes
 	// postponed holds the ops of an undo file that would leave a queue group without a durable policy in their place.
@@ -127,11 +128,16 @@ func andMore(count int) string {
 	return fmt.Sprintf(" and %d more", count)
 }
 
-// removes reports whether the described plan takes anything away.
-func (p *applyPlan) removes() bool {
-	isRemoval := func(c api.Change) bool { return c.Op == "destroy" || c.Op == "unlink" || c.Op == "unsubscribe" }
+// removesOrReplaces reports whether the described plan does more than add.
+func (p *applyPlan) removesOrReplaces() bool {
+	isNoAddition := func(c api.Change) bool { return c.Op != "create" && c.Op != "link" && c.Op != "subscribe" }
+	replacesLink := func(op fsm.Op) bool {
+		l, isLink := op.(fsm.Link)
+		return isLink && l.Replace && !p.isUndo // an undo file also adds links that way
+	}
 	replacesSlice := p.all.Slice != nil && p.all.Slice != p.after.Slice
-	return len(p.out.Removed) > 0 || replacesSlice || slices.ContainsFunc(p.out.Changes, isRemoval)
+	return len(p.out.Removed) > 0 || replacesSlice || slices.ContainsFunc(p.out.Changes, isNoAddition) ||
+		slices.ContainsFunc(p.batch.Ops, replacesLink)
 }
 
 // compare plans the ops for the files.
@@ -225,6 +231,17 @@ func (p *applyPlan) withRoutes(ops []fsm.Op) []fsm.Op {
 	return append(ops, *p.routes)
 }
 
+// requireUnchangedGraph makes a step that destroys topics fail if the graph has changed since the plan, because an Ice client
+// may have subscribed meanwhile. Only the first step can have that condition: it changes the graph itself.
+func (p *applyPlan) requireUnchangedGraph() {
+	if len(p.destroyed) == 0 || len(p.steps) == 0 {
+		return
+	}
+	if first, isBatch := p.steps[0].(fsm.Batch); isBatch {
+		p.steps[0] = fsm.Batch{Ops: slices.Concat([]fsm.Op{fsm.Revert{Seen: p.all.History.Last()}}, first.Ops)}
+	}
+}
+
 // pack joins groups into batches that each fit in a log entry, and into one if possible.
 func pack(groups [][]fsm.Op) ([]fsm.Op, error) {
 	all := fsm.Batch{Ops: slices.Concat(groups...)}
@@ -263,46 +280,6 @@ func withoutPart(err error) error {
 
 func (p *applyPlan) transition() plan.Transition {
 	return plan.Transition{Before: p.all, After: p.after, Viewer: p.permissions, Now: time.Now().UnixNano()}
-}
-
-// report adds the harm of the change to the response. It refuses access that widens because a prune or an undo file
-// removes a grant, or an undo file ends the default deny. It also refuses a take-over of the listeners that the files name.
-// A dry run only notes the refusal, so that it can still show the diff.
-func (p *applyPlan) report(harm api.Plan, listeners map[string]bool) error {
-	p.out.Losses, p.out.AtRisk, p.out.Gains = harm.Losses, harm.AtRisk, harm.Gains
-	p.out.Warnings = append(p.out.Warnings, harm.Warnings[:min(len(harm.Warnings), maxWarnings)]...)
-	if !p.req.AllowWidening {
-		p.out.Refusal = p.wideningRefusal(harm.Gains)
-	}
-	if p.out.Refusal == "" && !p.req.Takeover {
-		p.out.Refusal = p.takeoverRefusal(listeners)
-	}
-	p.out.Refusal = cmp.Or(p.out.Refusal, p.sliceRefusal)
-	if p.out.Refusal == "" || p.req.Check {
-		return nil
-	}
-	return errorf(api.BadRequest, "%s", p.out.Refusal)
-}
-
-// wideningRefusal returns the refusal of the gains that no line of the caller's files asks for, or "".
-func (p *applyPlan) wideningRefusal(gains []api.Gain) string {
-	endsDeny := slices.ContainsFunc(gains, func(g api.Gain) bool { return g.Who == plan.Ungranted })
-	if p.isUndo && endsDeny {
-		return "the undo file restores the access default allow, which would widen the access of every principal without a grant; " +
-			"nothing was changed. If you mean that, " + plan.PermitWidening
-	}
-
-	principals := p.transition().ByRemovedGrant(gains)
-	if len(principals) == 0 {
-		return ""
-	}
-	names := strings.Join(principals, ", ")
-	if p.isUndo {
-		return fmt.Sprintf("the undo file removes grants, which would widen the access of %.500s; nothing was changed. If you mean that, %s",
-			names, plan.PermitWidening)
-	}
-	return fmt.Sprintf("pruning grants would widen the access of %.500s; nothing was changed. Add the grants to the files, "+
-		"where the line \"access grant %s\" takes all access away, or %s", names, principals[0], plan.PermitWidening)
 }
 
 // describe completes the diff, and checks it against the one that the caller has reviewed.

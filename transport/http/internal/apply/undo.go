@@ -147,7 +147,7 @@ func restores(op fsm.Op) bool {
 	case fsm.DestroyTopic, fsm.Unlink, fsm.DropCluster, fsm.DropPolicy, fsm.DropGroup, fsm.DropSlice:
 		return false
 	case fsm.ChangeAccess:
-		return len(o.Set) > 0
+		return len(o.Set) > 0 || o.Default != ""
 	case fsm.ChangeListeners:
 		return len(o.Add) > 0
 	case fsm.ChangeRoutes:

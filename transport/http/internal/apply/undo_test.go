@@ -41,7 +41,8 @@ func TestChangeThatRevertCannotUndoWaitsForAnUndoFileThatRestoresAll(t *testing.
 		{method: "POST", path: "/v1/apply", body: api.Apply{Script: links("2") + "create N; link A N; link B A"}},
 		{method: "DELETE", path: "/v1/topics?name=" + hub, body: ""},
 		{method: "POST", path: "/v1/routes", body: table(":2")},
-		{method: "POST", path: "/v1/apply/files", body: api.ApplyFiles{Prune: true, AllowWidening: true, Files: apitest.Files("m", strings.Replace(twoMEIDs, "m2", "m3", 1),
+		{method: "POST", path: "/v1/apply/files", body: api.ApplyFiles{Prune: true, AllowWidening: true, AllowLoss: true, Files: apitest.Files(
+			"m", strings.Replace(twoMEIDs, "m2", "m3", 1),
 			"s", "create A; clusters none; policy set b --durable; access grant cert:a").Files}},
 	} {
 		index := w.group.View().Index
@@ -88,16 +89,21 @@ func TestUndoFileIsOfferedAgainOnlyIfItsContentChanges(t *testing.T) {
 	send("ask", 200)
 }
 
+// letTeamSeeA shows the team the link from A to lab.x, which it may not create.
+func (w *fixture) letTeamSeeA() {
+	lab := []string{"lab.>"}
+	w.group.Must(fsm.SetGrant{Grant: access.Grant{Who: "token:team", Manage: lab, Publish: lab, Subscribe: []string{"A"}}})
+}
+
 func TestRevertIsNamedOnlyIfTheCallerCanRunIt(t *testing.T) {
 	w := configured(t)
 	before := w.export(t)
 	to := w.ApplyFiles(t, apitest.Pruning(apitest.Files("g", "create A", "r", routeOut))).RevertTo
 	apitest.MustCall[api.Reverted](t, w.Client, "POST", "/v1/revert", api.Revert{To: to})
 	w.wantExport(t, before)
-	w.group.Must(fsm.Subscribe{Topic: "lab.y", // which no grant permits
-		Subscription: topics.Subscription{Identity: topics.Identity{Name: "TopicManager", Category: "IceStorm"}}})
 	w.addTokens()
-	body := w.Send(t, "POST", "/v1/apply/files", apitest.Pruning(apitest.Files("g", "create lab.x")), "Authorization", "Bearer team").Body.String()
+	w.letTeamSeeA()
+	body := w.Send(t, "POST", "/v1/apply/files", apitest.Pruning(apitest.Files("g", "create lab.y")), "Authorization", "Bearer team").Body.String()
 	if !strings.Contains(body, "destroy") || strings.Contains(body, "revert_to") {
 		t.Errorf("got %s", body)
 	}
@@ -138,10 +144,9 @@ func TestCallerWithAGrantGetsAnUndoAndLearnsItsLimits(t *testing.T) {
 	if got := diff(); !strings.Contains(got, "that your grant hides") || strings.Contains(got, "cannot undo all") {
 		t.Errorf("with a hidden link: %s", got)
 	}
-	w.group.Must(fsm.Subscribe{Topic: "lab.x", // which no grant permits
-		Subscription: topics.Subscription{Identity: topics.Identity{Name: "TopicManager", Category: "IceStorm"}}})
+	w.letTeamSeeA()
 	if got := diff(); !strings.Contains(got, "cannot undo all") {
-		t.Errorf("with a subscription: %s", got)
+		t.Errorf("with a link that it cannot create: %s", got)
 	}
 	offer := w.Send(t, "POST", "/v1/apply/files", req, "Authorization", "Bearer team", "Floe-Undo", "ask")
 	w.Send(t, "POST", "/v1/apply/files", req, "Authorization", "Bearer team")
@@ -187,7 +192,7 @@ func TestUndoFileThatWidensAccessByRemovingAGrantNeedsPermission(t *testing.T) {
 	}
 }
 
-func TestUndoFileThatEndsTheDefaultDenyNeedsPermission(t *testing.T) {
+func TestFileThatEndsTheDefaultDenyNeedsPermission(t *testing.T) {
 	w := configured(t)
 	w.group.Must(fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root")}})
 	apply := func(files api.ApplyFiles) (body string, denies bool) {
@@ -207,7 +212,7 @@ func TestUndoFileThatEndsTheDefaultDenyNeedsPermission(t *testing.T) {
 	}
 
 	w.group.Must(fsm.SetAccessDefault{Deny: true})
-	if body, denies := apply(apitest.Files("s", "access default allow")); denies {
-		t.Errorf("a script that asks for it: %s", body)
+	if body, denies := apply(apitest.Files("s", "access default allow")); !denies || !strings.Contains(body, "floe export") {
+		t.Errorf("a script with that line: %s", body)
 	}
 }

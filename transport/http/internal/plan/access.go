@@ -55,22 +55,26 @@ func (t Transition) Gains() (all []api.Gain) {
 	return all
 }
 
-// ByRemovedGrant returns the principals among gains that owe them to the removal of their grant. A token that does not exist
-// or has expired is not one of them.
-func (t Transition) ByRemovedGrant(gains []api.Gain) (principals []string) {
+// Gainers returns the principals of gains. It omits a token that does not exist or has expired.
+func (t Transition) Gainers(gains []api.Gain) (principals []string) {
 	valid := map[string]bool{}
 	for _, token := range t.After.Tokens {
 		valid[access.Token(token.Name)] = !token.Joins() && !token.Ended(time.Unix(0, t.Now))
 	}
 
 	for _, g := range gains {
-		_, isToken := access.TokenName(g.Who)
-		exists := !isToken || valid[g.Who]
-		if exists && t.Before.Grants.Of(g.Who) != nil && t.After.Grants.Of(g.Who) == nil {
+		if _, isToken := access.TokenName(g.Who); !isToken || valid[g.Who] {
 			principals = append(principals, g.Who)
 		}
 	}
 	return principals
+}
+
+// ByRemovedGrant returns those [Transition.Gainers] that owe their gains to the removal of their grant.
+func (t Transition) ByRemovedGrant(gains []api.Gain) []string {
+	return slices.DeleteFunc(t.Gainers(gains), func(who string) bool {
+		return t.Before.Grants.Of(who) == nil || t.After.Grants.Of(who) != nil
+	})
 }
 
 func (t Transition) newTokenText(who string, role fsm.Role) string {
@@ -145,6 +149,11 @@ func (t Transition) gainOf(who string, role fsm.Role) string {
 		return ""
 	}
 	return who + " gains " + strings.Join(gains, ", ")
+}
+
+// Narrows reports whether was permits an action on some subject of a pattern on which is does not.
+func Narrows(was, is *access.Permissions, a access.Action, pattern string) bool {
+	return slices.ContainsFunc(was.Narrow(a, pattern), func(part string) bool { return !is.Covers(a, part) })
 }
 
 // isRevokedName reports whether a name was revoked without an exception, and no later certificate of it is known.

@@ -76,7 +76,7 @@ func riskWarning(d api.Discarded) string {
 	return "the weaker policy may discard " + d.Backlog()
 }
 
-// policyWarnings names the settings that a replaced policy gives up, which its author may just have left out.
+// policyWarnings names the settings that a replaced or removed policy gives up, which its author may just have left out.
 func (t Transition) policyWarnings() (all []string) {
 	before := byPattern(t.Before.Policies)
 	for _, is := range t.After.Policies {
@@ -93,8 +93,12 @@ func (t Transition) policyWarnings() (all []string) {
 			all = append(all, "this ends --retry for "+is.Pattern+"; an event now fails at an Ice subscriber's first exception, "+
 				"and is repeated without end if a queue group's workers keep failing on it")
 		}
-		if was.Receipts && !is.Receipts {
-			all = append(all, "this ends --receipts for "+is.Pattern+"; a publisher that waits for a receipt, as js.Publish does, "+
+	}
+
+	after := byPattern(t.After.Policies)
+	for _, was := range t.Before.Policies {
+		if was.Receipts && !after[was.Pattern].Receipts {
+			all = append(all, "this ends --receipts for "+was.Pattern+"; a publisher that waits for a receipt, as js.Publish does, "+
 				"now gets an error although its event may be stored")
 		}
 	}

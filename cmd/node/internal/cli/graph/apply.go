@@ -34,6 +34,10 @@ with newrt, updatert or meid_map is a route file, and newrt replaces all loaded 
 Otherwise only --prune removes what the files do not name, and only of the kinds that
 they contain.
 
+Files may be older than the cluster's state. So --prune keeps a topic that has
+subscribers, and with --prune or an export, a change that widens access or cuts off a
+running client needs a flag, or a yes on a terminal.
+
 If no node can be reached, --check validates the files by themselves, and names on
 standard error what only a cluster can check.`,
 		Flags: func(f *pflag.FlagSet) {
@@ -43,14 +47,15 @@ standard error what only a cluster can check.`,
 			f.Var(&flagvalue.Repeated{Kind: "pattern"}, "match", "prune only the topics that match `PATTERN`, and their links and groups; repeatable")
 			f.Bool("allow-empty", false, "prune even if a file has no command")
 			f.Bool("allow-skipped", false, "prune even if a directory holds commands that are not applied")
-			command.AddWideningFlag(f, "let --prune or an undo file remove a grant even if its principal gains access by that")
+			command.AddWideningFlag(f, "let the files end the access default deny, and --prune, an export or an undo file widen access")
+			f.Bool("allow-loss", false, "let the files cut off running clients, or weaken the policy of queued durable events")
 			f.Bool("take-over", false, "add RMR listeners of which this cluster serves none yet; they then get its routes")
 			f.Bool("check", false, "only validate the files; also works without a node")
 			command.AddPlanFlags(f)
-			f.Bool("exit-code", false, "with --diff, exit 1 if anything would change")
+			f.Bool("exit-code", false, "with --diff, exit 1 if the cluster differs from the files")
 			f.Bool("detailed-exit-code", false, "like --exit-code, but exit 7, which no error does")
 			f.Var(flagvalue.Text(""), "if-plan", "apply only the changes for which --diff printed this `ID`")
-			for _, name := range []string{"only", "match", "allow-empty", "allow-skipped", "take-over", "exit-code", "detailed-exit-code"} {
+			for _, name := range []string{"only", "match", "allow-empty", "allow-skipped", "allow-loss", "take-over", "exit-code", "detailed-exit-code"} {
 				flagvalue.MarkNotInherited(f, name)
 			}
 		},
@@ -81,8 +86,11 @@ func runApply(ctx context.Context, s *command.Session, c *command.Call) (err err
 		return applyRoutes(ctx, s, c, req.Files[0].Name, text)
 	}
 	return s.RunFlow(c, command.Flow{
-		Plan:   func() (command.Preview, error) { return planApply(ctx, s, c, &req) },
-		Commit: func(bool) error { return applyFiles(ctx, s, c, req) },
+		Plan: func() (command.Preview, error) { return planApply(ctx, s, c, &req) },
+		Commit: func(confirmed bool) error {
+			req.AllowLoss = req.AllowLoss || confirmed // only a terminal shows this preview
+			return applyFiles(ctx, s, c, req)
+		},
 	})
 }
 
@@ -118,8 +126,14 @@ func applyFiles(ctx context.Context, s *command.Session, c *command.Call, req ap
 		console.Fprintf(s.Err, "warning: apply will refuse this: %s\n", applied.Refusal)
 	}
 	s.PrintUndo(undo, applied.RevertTo)
-	if err != nil || !diff || changes == 0 {
+	if err != nil || !diff {
 		return err
+	}
+	if changes == 0 && len(applied.Kept) > 0 {
+		return driftExit(c)
+	}
+	if changes == 0 {
+		return nil
 	}
 	return reportDrift(s, c, applied.Plan)
 }
@@ -136,20 +150,23 @@ func planApply(ctx context.Context, s *command.Session, c *command.Call, req *ap
 		return command.Preview{}, err
 	}
 	plan := api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Gains: would.Gains}
-	if !plan.NeedsConsent() && !would.BreaksSlice {
+	if !plan.NeedsConsent() && !would.BreaksSlice && len(would.CutOff) == 0 {
 		return command.Preview{}, nil
 	}
 	req.IfPlan = would.Plan
 	return command.Preview{Consent: command.AskTerminal, Widens: would.Refusal != "", Show: func(s *command.Session) {
 		printApplied(s, would)
 		s.PrintWarnings(would.Warnings)
+		for _, client := range would.CutOff {
+			s.PrintWarnings([]string{"this cuts off " + client})
+		}
 	}}, nil
 }
 
 func applyRequest(c *command.Call) (api.ApplyFiles, error) {
 	req := api.ApplyFiles{Prune: c.Bool("prune"), Match: c.List("match"), AllowEmpty: c.Bool("allow-empty"),
 		Check: c.Bool("check") || c.Bool("diff"), IfPlan: c.Text("if-plan"), AllowWidening: c.AllowsWidening(),
-		Takeover: c.Bool("take-over")}
+		AllowLoss: c.Bool("allow-loss"), Takeover: c.Bool("take-over")}
 	for _, kinds := range c.List("only") {
 		req.Only = append(req.Only, strings.Split(kinds, ",")...)
 	}
@@ -179,6 +196,11 @@ const exitDrift = 7
 // reportDrift ends a diff that has changes.
 func reportDrift(s *command.Session, c *command.Call, plan string) error {
 	console.Fprintf(s.Err, "to apply exactly this, replace --diff with --if-plan %s\n", plan)
+	return driftExit(c)
+}
+
+// driftExit returns the exit status that the caller has requested for a cluster that differs from the files.
+func driftExit(c *command.Call) error {
 	if c.Bool("detailed-exit-code") {
 		return &command.ExitError{Code: exitDrift}
 	}

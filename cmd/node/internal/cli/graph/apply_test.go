@@ -66,13 +66,8 @@ func TestExportedDirectoryDetectsDriftAndAppliesTheReviewedDiff(t *testing.T) {
 		t.Errorf("stderr: %s", note)
 	}
 	floe(0, "create C; meid set h:1 m", "admin")
-	stream, err := http.Get("http://" + address + "/v1/events?topic=C")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer stream.Body.Close()
 	diff, note := floe(1, "", "apply", "--prune", "--diff", "--exit-code", dir)
-	if !strings.HasPrefix(diff, "- topic C\n- mme_ar|h:1|m\n- subscriber ") || !strings.HasSuffix(diff, " of C\n") {
+	if diff != "- topic C\n- mme_ar|h:1|m\n" {
 		t.Errorf("diff: %s", diff)
 	}
 	for _, misuse := range []string{"--if-plan=", "--exit-code", "--only=links"} {

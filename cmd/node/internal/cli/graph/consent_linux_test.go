@@ -15,7 +15,7 @@ import (
 func TestTerminalIsAskedBeforeDurableEventsGoOrAccessWidens(t *testing.T) {
 	address, dir := clitest.WithDurableBacklog(t), t.TempDir()
 	clitest.MustRun(t, address, "access", "grant", "cert:app")
-	for name, text := range map[string]string{"graph": "create idle", "access": "access grant cert:app --publish a"} {
+	for name, text := range map[string]string{"graph": "create idle; policy set orders --durable --keep 1m", "access": "access grant cert:app --publish a"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +33,8 @@ func TestTerminalIsAskedBeforeDurableEventsGoOrAccessWidens(t *testing.T) {
 		s.Expect("not confirmed")
 	}
 	begin("apply --yes " + dir + "/access").Expect(`(?s)saved what.*cert:app gains`)
-	begin("apply " + dir + "/graph").Expect("no change")
+	begin("apply " + clitest.WriteTemp(t, "idle", "create idle")).Expect("no change")
+	begin("apply --yes " + dir + "/graph").Expect(`nothing was changed.*--allow-loss`)
 	begin("access revoke cert:app --yes").Expect(`nothing was changed.*--allow-widening`)
 	agree := func(command, result string) {
 		s := begin(command)
@@ -75,6 +76,35 @@ func TestTerminalIsAskedBeforeDurableEventsGoOrAccessWidens(t *testing.T) {
 	shell.Expect("discarded 1 queued event")
 	if out, _ := clitest.MustRun(t, address, "topics"); out != "later\n" {
 		t.Errorf("topics: %q", out)
+	}
+}
+
+func TestYesOnATerminalPermitsWhatAScriptIsRefused(t *testing.T) {
+	address, dir := clitest.WithDurableBacklog(t), t.TempDir()
+	floe := clitest.Runner(t, address, dir)
+	token := filepath.Join(dir, "root.token")
+	floe(0, "link idle Old/X --at @new", "apply", "-")
+	floe(0, "", "token", "add", "root", "--role", "cluster", "--out", token)
+	floe(0, "", "access", "grant", "127.0.0.1", "--subscribe", "orders", "--token-file", token)
+	floe(0, "", "access", "default", "deny", "--token-file", token)
+
+	env := []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=1m", "XDG_STATE_HOME=" + dir, "FLOE_TOKEN_FILE=" + token, "TERM=xterm"}
+	for _, c := range []struct{ script, warning string }{
+		{"link idle Old/X --at @old", "this cuts off the present target"},
+		{"access default allow", "this widens access"},
+		{"policy set orders --durable --max-age 1h", "may discard 1 queued event"},
+	} {
+		args := []string{"apply", "--prune", "--only", "links", "--token-file", token, clitest.WriteTemp(t, "old.txt", c.script)}
+		floe(1, "", append(args, "--yes")...)
+
+		s := clitest.StartOnPTY(t, env, "floe-bin", args...)
+		s.Expect(`(?s)` + c.warning + `.*continue\?`)
+		s.Send("y\r")
+		s.Expect("to undo")
+		clitest.WaitFor(t, func() bool {
+			code, _, _ := clitest.RunAt(address, append(args, "--diff", "--exit-code")...)
+			return code == 0
+		})
 	}
 }
 
