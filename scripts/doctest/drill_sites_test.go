@@ -11,7 +11,7 @@ import (
 	"floe/scripts/peers"
 )
 
-// drillSites follows sites.md from its first line to its last.
+// drillSites follows sites.md from its first line to its last. The IceStorm of south is transient.
 func drillSites(d *drill) {
 	for _, tool := range []string{"icebox", "icestormadmin", "icestormdb", "git"} {
 		needs.Tool(d.t, tool)
@@ -22,7 +22,7 @@ func drillSites(d *drill) {
 	c := newCompany(d)
 
 	readings, orders := c.startOnIceStorm()
-	c.swapIceBox(orders)
+	c.swapIceBox(orders, readings)
 	c.on(c.workstation, func() {
 		c.turnOnTLS()
 		c.denyByDefault()
@@ -46,7 +46,7 @@ func drillSites(d *drill) {
 // section opens a section of the page, with the name and addresses of a site in place of those of north.
 func (c *company) section(anchor string, s site) section {
 	c.t.Helper()
-	return c.open("sites.md#"+anchor).with("north", s.name, c.north.prefix, s.prefix, "/etc/", s.etc())
+	return c.open("sites.md#"+anchor).with("north", s.name, c.north.prefix, s.prefix, "/etc/", s.etc(), "/var/lib/icestorm", "/var/"+s.name+"/new")
 }
 
 // startOnIceStorm starts the linked IceStorms of the page's table, and their programs.
@@ -54,7 +54,11 @@ func (c *company) startOnIceStorm() (readings []*source, orders *source) {
 	admin := "icestormadmin"
 	for _, s := range c.sites() {
 		c.run("mkdir -p " + s.etc() + "floe /var/" + s.name)
-		c.write(s.etc()+"icestorm.config", fmt.Sprintf(iceStormConfig, s.name, s.host(), "/var/"+s.name))
+		config := fmt.Sprintf(iceStormConfig, s.name, s.host(), "/var/"+s.name)
+		if s == c.south {
+			config = strings.Replace(config, "IceStorm.LMDB.Path=/var/"+s.name, "IceStorm.Transient=1", 1)
+		}
+		c.write(s.etc()+"icestorm.config", config)
 		c.startService(s, "icebox --Ice.Config="+s.etc()+"icestorm.config")
 		admin += fmt.Sprintf(" '--IceStormAdmin.TopicManager.%s=%s'", s.name, c.service(s).Manager)
 	}
@@ -82,19 +86,38 @@ func (c *company) startOnIceStorm() (readings []*source, orders *source) {
 	return readings, orders
 }
 
-func (c *company) swapIceBox(orders *source) {
+func (c *company) swapIceBox(orders *source, readings []*source) {
 	orders.pause()
-	for _, s := range c.sites() {
+	for i, s := range c.sites() {
 		swap := c.section("swap-icebox", s)
-		c.on(s.server, func() {
-			swap.run("Floe.Id", "config check")
+		c.on(s.server, func() { swap.run("Floe.Id", "config check") })
+		if s == c.south {
+			c.swapTransient(swap, s, readings[i])
+		} else {
 			c.startService(s, swap.command("floe --Ice.Config"))
-			swap.run("policy set")
-		})
+		}
+		c.on(s.server, func() { swap.run("--durable", "--max-age") })
 		c.judge("swap icebox at "+s.name, refused, repeated)
 	}
 	orders.resume()
 	c.judge("resume the orders")
+}
+
+// swapTransient first overlooks the page's step for a transient service, which floe must point out, and then follows it.
+func (c *company) swapTransient(swap section, s site, readings *source) {
+	readings.finish()
+	c.startService(s, swap.command("floe --Ice.Config"))
+	c.on(s.server, func() {
+		c.runFailing(swap.command("--durable"), "Replace IceStorm.Transient with IceStorm.LMDB.Path")
+		swap.run("mkdir", "sed ")
+	})
+
+	c.startService(s, swap.command("floe --Ice.Config"))
+	c.on(s.server, func() { swap.run("floe create", "floe link") })
+	for _, start := range c.subscribers[s.name] {
+		start()
+	}
+	readings.resume()
 }
 
 // copyToServer copies files that a section names from a site's directory on the workstation.
@@ -171,6 +194,10 @@ func (c *company) keepGraphsInGit() {
 	c.run("floe token add lab --publish 'lab.>' --out lab.token" + atHead)
 	c.run("echo 'create plant.alarms; link plant.alarms south/plant.orders 3' >> graphs/head/graph.txt")
 	c.run("git -C graphs commit -am 'Add alarms'")
+	c.on(c.head.programs, func() { c.run(c.iceAdmin(c.head.host(), "create plant.own")) }) // as a program would, for its own events
+	own := c.newSource(c.head, "plant.own")
+	own.expectAt("head", c.subscribe(c.head, "plant.own"))
+	own.resume()
 	c.runJob(c.head)
 
 	c.run("floe links" + atHead + " > links && grep 'north/plant.orders.*cost 9' links && grep 'plant.alarms to south.*cost 3' links")
@@ -178,6 +205,7 @@ func (c *company) keepGraphsInGit() {
 	c.run("floe pub lab.samples kept --token-file lab.token" + atHead)
 	c.runFailing("floe destroy lab.samples --token-file head/git.token"+atHead, "denied")
 	c.judge("run the job after other changes")
+	own.finish()
 }
 
 // renew renews the job's token and the certificates at every site.

@@ -39,6 +39,8 @@ type company struct {
 	network            *lab.Lab
 	workstation        *lab.Node
 	head, north, south site
+	// subscribers has, by site, the functions that start its Ice subscribers again.
+	subscribers map[string][]func()
 }
 
 func newCompany(d *drill) *company {
@@ -53,7 +55,7 @@ func newCompany(d *drill) *company {
 	})
 
 	n := network.Nodes
-	c := &company{drill: d, network: network, workstation: n[0],
+	c := &company{drill: d, network: network, workstation: n[0], subscribers: map[string][]func(){},
 		head:  site{"head", "10.0.0.", n[1], n[2]},
 		north: site{"north", "10.1.0.", n[3], n[4]},
 		south: site{"south", "10.2.0.", n[5], n[6]},
@@ -114,7 +116,7 @@ func (c *company) startService(s site, line string) {
 	c.runLines("stop " + s.name)
 	c.on(s.server, func() {
 		c.start(&backgroundCommand{line: line, data: s.name})
-		c.retry(c.iceAdmin(s.host(), "topics"))
+		c.retry("icestormadmin '--IceStormAdmin.TopicManager.Default=" + c.service(s).Manager + "' -e topics") // a transient IceStorm has no finder
 	})
 }
 
@@ -126,11 +128,22 @@ func (c *company) service(s site) peers.Service {
 type receiver func() []peers.Event
 
 // subscribe starts a stock Ice subscriber at a site. With the default QoS, its first failure would remove it.
-func (c *company) subscribe(s site, topic string) (events receiver) {
-	c.on(s.programs, func() {
-		events = peers.Subscribe(c.t, c.service(s), peers.CPP, topic, "--mode", "twoway", "--endpoints", "tcp -h "+s.programs.Host).Events
-	})
-	return events
+func (c *company) subscribe(s site, topic string) receiver {
+	var runs []receiver
+	start := func() {
+		c.on(s.programs, func() {
+			runs = append(runs, peers.Subscribe(c.t, c.service(s), peers.CPP, topic, "--mode", "twoway", "--endpoints", "tcp -h "+s.programs.Host).Events)
+		})
+	}
+	start()
+	c.subscribers[s.name] = append(c.subscribers[s.name], start)
+
+	return func() (events []peers.Event) {
+		for _, run := range runs {
+			events = append(events, run()...)
+		}
+		return events
+	}
 }
 
 // source is a stock Ice publisher of typed events. It has a flow for each of its receivers.

@@ -1,12 +1,15 @@
 package server
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"floe/fsm"
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/syncbuf"
+	"floe/transport/http/transient"
+	iceconfig "floe/transport/ice/config"
 )
 
 func TestRegistrationThatKeepsAnEarlierProcessIsAudited(t *testing.T) {
@@ -31,5 +34,18 @@ func TestRegistrationThatKeepsAnEarlierProcessIsAudited(t *testing.T) {
 	}
 	if len(lines) != 1 || !strings.Contains(lines[0], "register app") || strings.Contains(lines[0], "earlier") {
 		t.Errorf("audit lines = %q, want one of the application that has requested", lines)
+	}
+}
+
+func TestTransientNodeRefusesAndAuditsWhatItWouldForget(t *testing.T) {
+	var log syncbuf.Buffer
+	config := singleNodeConfig(t, map[string]string{"peer": ":0"})
+	config.LogOutput = &log
+	config.IceService.Transient = &iceconfig.Entry{}
+	n := runConfiguredNode(t, config)
+
+	_, err := n.audited().Propose(t.Context(), fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}, "client")
+	if !errors.Is(err, transient.ErrTransient) || !strings.Contains(log.String(), "outcome=refused") {
+		t.Errorf("got %v, with the log:\n%s", err, log.String())
 	}
 }
