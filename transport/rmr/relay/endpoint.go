@@ -175,8 +175,8 @@ func (e *endpoint) dialFailed(err error) bool {
 	return true
 }
 
-// scheduleRetry records a failed connection attempt, and sets the delay before the next one. If a link waits, an attempt is
-// made at restartDeadline, so that the link does not give up an application that has returned by then.
+// scheduleRetry records a failed connection attempt, and sets the delay before the next one. One attempt is made at
+// restartDeadline, so that a link does not give up an application that has returned by then.
 func (e *endpoint) scheduleRetry() {
 	now := time.Now()
 	if e.retryDelay == 0 {
@@ -185,7 +185,7 @@ func (e *endpoint) scheduleRetry() {
 	e.mayBeRestarting = now.Before(e.restartDeadline)
 
 	e.retryDelay = e.backoff.Next()
-	if e.mayBeRestarting && e.awaited {
+	if e.mayBeRestarting {
 		e.retryDelay = min(e.retryDelay, e.restartDeadline.Sub(now))
 	}
 }

@@ -109,8 +109,13 @@ func TestLinkLosesNothingToEndpointsThatRead(t *testing.T) {
 			if got := a.got.Load() + b.got.Load(); got != burst+2 {
 				t.Errorf("%d of %d messages arrived", got, burst+2)
 			}
-			if problem := n.Stats().Problem(); problem != "" {
-				t.Errorf("problem %q, want none", problem)
+			if strings.Contains(route, "DEAD") { // its own loss is reported for ten minutes
+				wantProblem(t, n, "could not be reached")
+				if problem := n.Stats().Problem(); strings.Contains(problem, a.address) {
+					t.Errorf("problem %q names the endpoint that reads", problem)
+				}
+			} else {
+				wantProblem(t, n, "")
 			}
 		})
 	}
