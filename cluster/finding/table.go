@@ -86,7 +86,7 @@ var table = []Entry{
 	},
 	{
 		Code:    EventsLost,
-		Meaning: "Events were lost in the last ten minutes, as when failed events had no room, or floe removed a dead UUID subscriber or an ordinary link, or closed a frozen subscriber's connection. If the stream between two nodes broke, subscribers may have missed events.",
+		Meaning: "Events were lost in the last ten minutes, as when failed events or a durable receiver's oneway events had no room, a link's target refused events, or floe removed a dead UUID subscriber or an ordinary link, or closed a frozen subscriber's connection. If the stream between two nodes broke, subscribers may have missed events.",
 		Risk:    "The events are gone. A removed subscriber or link also misses all later events.",
 		Remedy:  "Run `floe status`, or read the log once the report has ended. Subscribe again or repeat `floe link`, and publish the events again.",
 	},
@@ -116,7 +116,7 @@ var table = []Entry{
 	},
 	{
 		Code:    Relay,
-		Meaning: "The relay cannot reach an endpoint, an endpoint's queue overflowed in the last ten minutes, or an application reports that it drops messages.",
+		Meaning: "The relay cannot reach an endpoint, has dropped messages for one in the last ten minutes, or an application reports that it drops messages.",
 		Risk:    "RMR messages are lost, or take a detour through another node.",
 		Remedy:  "Run `floe status`. Start the application or more instances of it, repair the network, or change the routes.",
 	},
@@ -148,7 +148,7 @@ var table = []Entry{
 	{
 		Code:    Discarded,
 		Warning: true,
-		Meaning: "In the last ten minutes, a backlog was dropped on request, with an ordinary subscriber, or with a NATS or HTTP connection. Or an event could not be converted to JSON for a subscriber.",
+		Meaning: "In the last ten minutes, a backlog was dropped on request, with an ordinary subscriber, or with a NATS or HTTP connection. Or an event could not be converted to JSON for a subscriber, or a oneway Ice event had no topic.",
 		Risk:    "That subscriber, queue group or link has missed events.",
 		Remedy:  "Run `floe status`. If a program needs every event, use a durable topic with a queue group or an Ice subscriber. For JSON, use `floe slice load`.",
 	},
@@ -184,8 +184,8 @@ var table = []Entry{
 	{
 		Code:    Advice,
 		Warning: true,
-		Meaning: "The nodes' clocks differ, a setting has no effect, Ice subscribers have no listener, old files are set aside, submgr does not list a subscription, or an RMR application should register or restart.",
-		Risk:    "Certificates and tokens end at the wrong time, the files take space, and the application may have wrong routes.",
+		Meaning: "The nodes' clocks differ, a setting has no effect, an event's cost is no integer, Ice subscribers have no listener, old files are set aside, submgr does not list a subscription, or an RMR application should register or restart.",
+		Risk:    "Certificates and tokens end at the wrong time, events cross the wrong links, the files take space, and the application may have wrong routes.",
 		Remedy:  "Run `floe status`, which names the remedy.",
 	},
 }
