@@ -27,7 +27,7 @@ func TestEverySourceOfTheStatusIsInstalled(t *testing.T) {
 		"the distribution of routes", "the closed listeners", "the linked clusters", "the streams between nodes",
 		"the broken streams between nodes", "the NATS subscriptions", "the conversions to JSON", "the node's condition", "the data directory",
 		"the events from before the start", "the publishers with the role read", "the events of former members", "an earlier --spool-dir",
-		"--seed-routes", "--probe", "the RMR relay", "the listeners", "the Ice clients that were refused", "the hand-overs",
+		"--seed-routes", "--probe", "the RMR relay", "the listeners", "the Ice clients that were refused", "the Ice events without a topic", "the hand-overs",
 		"the oneway subscribers", "the backlogs of links", "the Ice settings", "the clients' credentials",
 		"the directories that were set aside",
 	}
