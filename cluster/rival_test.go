@@ -65,6 +65,38 @@ func TestMajorityServesBesideAnEmptyFirstNodeWhichReportsIt(t *testing.T) {
 	})
 }
 
+func TestMajorityServesBesideTheRestOfAnEmptyClusterWhoseVolumesReturnInTurn(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := lostMajority(t)
+		var volumes, join []string
+		for _, n := range c.Nodes {
+			volumes = append(volumes, n.Config.DataDir)
+			join = append(join, n.Address)
+		}
+		for _, n := range c.Nodes {
+			n.Config.DataDir = t.TempDir()
+			n.Config.Join = join
+			n.Config.BootstrapExpect = 3
+		}
+		startAll(c.Nodes...)
+		c.WaitReady()
+
+		returned := c.Nodes[1:]
+		for i, n := range returned {
+			n.Kill()
+			n.Config.DataDir = volumes[i+1]
+		}
+		for _, n := range returned {
+			time.Sleep(3 * time.Second)
+			n.Start()
+		}
+		c.Wait("the majority", returned[0].Ready)
+		if got := returned[0].View().Graph.Len(); got != 5 || !hasProblem(c.Nodes[0], rivalText) {
+			t.Errorf("the majority has %d topics, and the empty node the problems %q", got, c.Nodes[0].Problems())
+		}
+	})
+}
+
 func TestReportOfARivalEndsAfterItsLastClaim(t *testing.T) {
 	for name, end := range map[string]func(*testing.T, []*clustertest.Node){
 		"its nodes stop": func(_ *testing.T, others []*clustertest.Node) { clustertest.Kill(others...) },

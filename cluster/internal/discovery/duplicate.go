@@ -95,8 +95,9 @@ func (s *Service) checkJoinList(ctx context.Context) error {
 }
 
 // isEmptiedVoter reports whether a node of another cluster looks like a voter of this one that has bootstrapped on an empty
-// directory: it is at a voter's address, and its cluster is too small to have replaced the majority. Such a cluster must not
-// keep the intact voters from starting. A restored or recovered one does, because an operator has made it the successor.
+// directory: it is at a voter's address, and its cluster is too small to have replaced the majority, or has lost its own, as
+// when the volumes return one by one. Such a cluster must not keep the intact voters from starting. A restored or recovered
+// one does, because an operator has made it the successor.
 func (s *Service) isEmptiedVoter(p Probe) bool {
 	if p.Hello.Backup != "" || lifecycle.ClusterUUID(p.Hello.Cluster) == lifecycle.ClusterUUID(s.Life.Cluster()) {
 		return false
@@ -105,7 +106,8 @@ func (s *Service) isEmptiedVoter(p Probe) bool {
 	voters := s.servers().Voters()
 	addresses := s.distinct(s.Book.Of(voters))
 	atVoter := slices.Contains(addresses, p.Address) || slices.Contains(addresses, p.Hello.Address)
-	return atVoter && len(p.Hello.Addresses) <= max(1, len(voters)/2)
+	isMinority := len(p.Hello.Addresses) <= max(1, len(voters)/2)
+	return atVoter && (isMinority || p.Hello.Leader == "")
 }
 
 // CheckIDUnused fails if one of the hellos comes from a member, or an older process, with this new node's id.

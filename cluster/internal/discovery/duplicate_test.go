@@ -150,27 +150,34 @@ func TestActiveNodeStopsOnceANewerIncarnationIsAdmitted(t *testing.T) {
 
 func TestStartOnlyWarnsOfVotersThatHaveStartedEmpty(t *testing.T) {
 	for name, test := range map[string]struct {
-		voters  string
-		at      string // the node whose address has the other cluster
-		cluster string
-		size    int
-		backup  string
-		fails   bool
+		voters   string
+		at       string // the node whose address has the other cluster
+		cluster  string
+		size     int
+		backup   string
+		noLeader bool
+		fails    bool
 	}{
-		"one of three":        {voters: "n1 n2 n3", at: "n2", cluster: "d", size: 1},
-		"the only voter":      {voters: "n2", at: "n2", cluster: "d", size: 1},
-		"two of five":         {voters: "n1 n2 n3 n5 n6", at: "n2", cluster: "d", size: 2},
-		"two of three":        {voters: "n1 n2 n3", at: "n2", cluster: "d", size: 2, fails: true},
-		"three of five":       {voters: "n1 n2 n3 n5 n6", at: "n2", cluster: "d", size: 3, fails: true},
-		"a non-voter":         {voters: "n1 n2 n3", at: "n4", cluster: "d", size: 1, fails: true},
-		"an unrelated node":   {voters: "n1 n2 n3", at: "x", cluster: "d", size: 1, fails: true},
-		"a restored node":     {voters: "n1 n2 n3", at: "n2", cluster: "d", size: 1, backup: "b", fails: true},
-		"a recovered cluster": {voters: "n1 n2 n3", at: "n2", cluster: "c#1-a", size: 1, fails: true},
+		"the rest of three":                  {voters: "n1 n2 n3", at: "n2", cluster: "d", size: 3, noLeader: true},
+		"an unrelated node without a leader": {voters: "n1 n2 n3", at: "x", cluster: "d", size: 3, noLeader: true, fails: true},
+		"a restored node without a leader":   {voters: "n1 n2 n3", at: "n2", cluster: "d", size: 3, backup: "b", noLeader: true, fails: true},
+		"one of three":                       {voters: "n1 n2 n3", at: "n2", cluster: "d", size: 1},
+		"the only voter":                     {voters: "n2", at: "n2", cluster: "d", size: 1},
+		"two of five":                        {voters: "n1 n2 n3 n5 n6", at: "n2", cluster: "d", size: 2},
+		"two of three":                       {voters: "n1 n2 n3", at: "n2", cluster: "d", size: 2, fails: true},
+		"three of five":                      {voters: "n1 n2 n3 n5 n6", at: "n2", cluster: "d", size: 3, fails: true},
+		"a non-voter":                        {voters: "n1 n2 n3", at: "n4", cluster: "d", size: 1, fails: true},
+		"an unrelated node":                  {voters: "n1 n2 n3", at: "x", cluster: "d", size: 1, fails: true},
+		"a restored node":                    {voters: "n1 n2 n3", at: "n2", cluster: "d", size: 1, backup: "b", fails: true},
+		"a recovered cluster":                {voters: "n1 n2 n3", at: "n2", cluster: "c#1-a", size: 1, fails: true},
 	} {
 		run(t, name, func(f *fixture) {
 			f.configure(test.voters, "n4")
 			other := helloOf(test.at, inCluster(test.cluster))
 			other.Backup = test.backup
+			if !test.noLeader {
+				other.Leader = test.at
+			}
 			other.Addresses = map[string]string{}
 			for i := range test.size {
 				other.Addresses[fmt.Sprint(i)] = fmt.Sprint(i, ":1")
