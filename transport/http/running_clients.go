@@ -114,8 +114,13 @@ func (n applyNode) Subscribed(ctx context.Context) apply.Subscribed {
 	ctx, cancel := timeShare(ctx, 4)
 	defer cancel()
 
+	linked := map[string]bool{}
+	for _, l := range n.planner.incoming.remoteLinks(ctx, n.planner.replica.View(), nil) {
+		linked[l.To] = true
+	}
+
 	found := findNamedSubscribers(ctx, n.planner.clients)
-	return apply.Subscribed{Clients: found.byTopic, Gaps: found.gaps}
+	return apply.Subscribed{Clients: found.byTopic, Linked: linked, Gaps: found.gaps}
 }
 
 // CutOff implements [apply.Observer].
@@ -127,7 +132,23 @@ func (n applyNode) CutOff(ctx context.Context, before, after *fsm.View) (clients
 		clients, gaps = n.connectionsLosingAccess(ctx, before, after)
 		clients = append(clients, n.linksLosingAccess(ctx, before, after)...)
 	}
-	return append(clients, n.droppedListeners(ctx, before, after)...), gaps
+	return slices.Concat(clients, n.droppedListeners(ctx, before, after), n.publishersLosingReceipts(ctx, before, after)), gaps
+}
+
+// publishersLosingReceipts describes the NATS clients that have published, if a pattern loses its receipts. A node does not
+// record which clients wait for those.
+func (n applyNode) publishersLosingReceipts(ctx context.Context, before, after *fsm.View) (clients []string) {
+	if len(plan.Transition{Before: before, After: after}.EndedReceipts()) == 0 {
+		return nil
+	}
+
+	page, _ := n.planner.clients.List(ctx, ClientQuery{Protocols: []string{"nats"}, Limit: maxClients})
+	for _, c := range page.Clients {
+		if c.Published > 0 {
+			clients = append(clients, "client "+describeClient(c)+" if it waits for receipts")
+		}
+	}
+	return clients
 }
 
 // connectionsLosingAccess describes the connections that would lose a subscription, or a permission to publish. A node does

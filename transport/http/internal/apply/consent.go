@@ -111,7 +111,7 @@ func (p *applyPlan) cutOff(ctx context.Context, observer Observer) []string {
 func (p *applyPlan) lossRefusal() string {
 	var harms []string
 	if len(p.out.CutOff) > 0 {
-		harms = append(harms, "would cut off "+brief.Join(p.out.CutOff, ", "))
+		harms = append(harms, "may cut off "+brief.Join(p.out.CutOff, ", "))
 	}
 
 	var backlogs []string

@@ -57,10 +57,11 @@ type Caller struct {
 type Observer interface {
 	// Harm returns the losses, risks and gains of a change between two complete states.
 	Harm(ctx context.Context, before, after *fsm.View) api.Plan
-	// Subscribed returns the NATS and HTTP clients that subscribe to topics by name.
+	// Subscribed returns the NATS and HTTP clients that subscribe to topics by name, and the links from other clusters.
 	Subscribed(ctx context.Context) Subscribed
 	// CutOff describes the connections and the links from other clusters that lose access in a change between two complete
-	// states, and the RMR applications that get no more routes. gaps says why there may be more.
+	// states, the RMR applications that get no more routes, and the publishers that get no more receipts. gaps says why
+	// there may be more.
 	CutOff(ctx context.Context, before, after *fsm.View) (clients, gaps []string)
 	// MayUseJSON describes connected NATS and HTTP clients. A node does not report which of them convert events.
 	MayUseJSON(ctx context.Context) []string
@@ -72,7 +73,9 @@ type Observer interface {
 type Subscribed struct {
 	// Clients describes the subscribers of each topic.
 	Clients map[string][]string
-	// Gaps says why there may be more, such as a node that does not respond.
+	// Linked has the topics that other clusters link to.
+	Linked map[string]bool
+	// Gaps says why there may be more subscribers, such as a node that does not respond.
 	Gaps []string
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"floe/fsm"
 	"floe/topics"
@@ -189,7 +190,9 @@ func (g *graphPlan) iceLink(req api.NewLink, old *topics.Link) error {
 		if sameTarget && old.Cost == req.Cost {
 			return nil
 		}
-		if !sameTarget && req.At != "" { // without an address, it is the conversion of a link to the same topic
+		addsEndpoints := old.Remote.Cluster == target.Cluster &&
+			strings.Contains(":"+icelink.Address(target)+":", ":"+icelink.Address(old.Remote)+":")
+		if !addsEndpoints && req.At != "" { // without an address, it is the conversion of a link to the same topic
 			g.moved = append(g.moved, fmt.Sprintf("the present target of the link from %q to %q", req.From, shownAs(req)))
 		}
 	}
@@ -279,10 +282,11 @@ func (g *graphPlan) prune() {
 	g.warnOfUnlisted()
 }
 
-// pruneTopics returns the topics that go. Files cannot declare a subscriber, so a topic that has one is kept, and so is any
-// topic while some subscribers are unknown. Its links and queue groups are pruned like those of a named topic.
+// pruneTopics returns the topics that go. Files cannot declare a subscriber or another cluster's link, so a topic that has
+// one is kept, and so is any topic while some subscribers are unknown. Its own links and queue groups are pruned like
+// those of a named topic.
 func (g *graphPlan) pruneTopics() (gone []string) {
-	var subscribed, inDoubt []string
+	var subscribed, linked, inDoubt []string
 	for t := range g.view.Graph.All() {
 		if g.named[t.Name] || !g.permissions.Allows(access.Manage, t.Name) || !g.prunes(kindTopics, t.Name) {
 			continue
@@ -291,6 +295,8 @@ func (g *graphPlan) pruneTopics() (gone []string) {
 		switch {
 		case len(t.Subscriptions) > len(t.Groups()) || len(g.connected().Clients[t.Name]) > 0:
 			subscribed = append(subscribed, t.Name)
+		case g.connected().Linked[t.Name]:
+			linked = append(linked, t.Name)
 		case len(g.connected().Gaps) > 0:
 			inDoubt = append(inDoubt, t.Name)
 		default:
@@ -299,9 +305,11 @@ func (g *graphPlan) pruneTopics() (gone []string) {
 		}
 	}
 
-	g.keepTopics(subscribed, "it has subscribers")
+	const addOrDestroy = "; add it to the files, or remove it with floe destroy"
+	g.keepTopics(subscribed, "it has subscribers"+addOrDestroy)
+	g.keepTopics(linked, "another cluster links to it"+addOrDestroy)
 	if len(inDoubt) > 0 {
-		g.keepTopics(inDoubt, g.connected().Gaps[0])
+		g.keepTopics(inDoubt, g.connected().Gaps[0]+"; apply again later")
 	}
 	slices.Sort(g.out.Kept)
 	return gone
@@ -313,7 +321,7 @@ func (g *graphPlan) keepTopics(names []string, reason string) {
 
 	shown := names[:min(len(names), maxWarnings/4)]
 	for _, name := range shown {
-		g.warn("not in the files, but kept: topic %q, because %s; add it to the files, or remove it with floe destroy", name, reason)
+		g.warn("not in the files, but kept: topic %q, because %s", name, reason)
 	}
 	if more := len(names) - len(shown); more > 0 {
 		g.warn("not in the files, but kept: %s, which --json lists", api.Plural(more, "more topic"))

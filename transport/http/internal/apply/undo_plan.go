@@ -105,7 +105,10 @@ func stillToDo(v *fsm.View, op fsm.Op) fsm.Op {
 // isUsed reports whether a topic, which may be nil, has subscribers or links. An undo file removes its own links before
 // their topics, so those that remain belong to later changes.
 func (p *applyPlan) isUsed(t *topics.Topic) bool {
-	return t != nil && (len(t.Subscriptions)+len(t.Links)+len(t.From) > 0 || len(p.connected().Clients[t.Name]) > 0)
+	if t == nil {
+		return false
+	}
+	return len(t.Subscriptions)+len(t.Links)+len(t.From) > 0 || len(p.connected().Clients[t.Name]) > 0 || p.connected().Linked[t.Name]
 }
 
 func settingsDiffer(a, b *fsm.View) bool {

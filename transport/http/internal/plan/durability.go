@@ -95,14 +95,22 @@ func (t Transition) policyWarnings() (all []string) {
 		}
 	}
 
+	for _, pattern := range t.EndedReceipts() {
+		all = append(all, "this ends --receipts for "+pattern+"; a publisher that waits for a receipt, as js.Publish does, "+
+			"now gets an error although its event may be stored")
+	}
+	return all
+}
+
+// EndedReceipts returns the patterns whose policies no longer have receipts.
+func (t Transition) EndedReceipts() (patterns []string) {
 	after := byPattern(t.After.Policies)
 	for _, was := range t.Before.Policies {
 		if was.Receipts && !after[was.Pattern].Receipts {
-			all = append(all, "this ends --receipts for "+was.Pattern+"; a publisher that waits for a receipt, as js.Publish does, "+
-				"now gets an error although its event may be stored")
+			patterns = append(patterns, was.Pattern)
 		}
 	}
-	return all
+	return patterns
 }
 
 // EndsDurability reports whether a link of After leads from a durable topic to one that is known not to be durable.

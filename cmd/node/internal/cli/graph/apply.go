@@ -85,10 +85,14 @@ func runApply(ctx context.Context, s *command.Session, c *command.Call) (err err
 	if text := req.Files[0].Content(); len(req.Files) == 1 && !req.Prune && req.IfPlan == "" && script.IsRouteFile(text) {
 		return applyRoutes(ctx, s, c, req.Files[0].Name, text)
 	}
+
+	var would api.Applied
 	return s.RunFlow(c, command.Flow{
-		Plan: func() (command.Preview, error) { return planApply(ctx, s, c, &req) },
+		Plan: func() (command.Preview, error) { return planApply(ctx, s, c, &req, &would) },
 		Commit: func(confirmed bool) error {
-			req.AllowLoss = req.AllowLoss || confirmed // only a terminal shows this preview
+			if confirmed && would.Refusal != "" && len(would.CutOff)+len(would.AtRisk) > 0 {
+				req.AllowLoss = true // only a terminal shows this preview
+			}
 			return applyFiles(ctx, s, c, req)
 		},
 	})
@@ -129,7 +133,7 @@ func applyFiles(ctx context.Context, s *command.Session, c *command.Call, req ap
 	if err != nil || !diff {
 		return err
 	}
-	if changes == 0 && len(applied.Kept) > 0 {
+	if applied.Refusal != "" || changes == 0 && len(applied.Kept) > 0 { // --if-plan would not end the drift
 		return driftExit(c)
 	}
 	if changes == 0 {
@@ -138,14 +142,15 @@ func applyFiles(ctx context.Context, s *command.Session, c *command.Call, req ap
 	return reportDrift(s, c, applied.Plan)
 }
 
-// planApply returns the preview of req. If that needs consent, it limits req to the changes that are shown.
-func planApply(ctx context.Context, s *command.Session, c *command.Call, req *api.ApplyFiles) (command.Preview, error) {
+// planApply returns the preview of req, and stores its dry run in would. If that needs consent, it limits req to the
+// changes that are shown.
+func planApply(ctx context.Context, s *command.Session, c *command.Call, req *api.ApplyFiles, would *api.Applied) (_ command.Preview, err error) {
 	if req.Check {
 		return command.Preview{Report: func() error { return applyFiles(ctx, s, c, *req) }}, nil
 	}
 	check := *req
 	check.Check = true
-	would, err := s.Client.ApplyFiles(ctx, check)
+	*would, err = s.Client.ApplyFiles(ctx, check)
 	if err != nil {
 		return command.Preview{}, err
 	}
@@ -155,10 +160,10 @@ func planApply(ctx context.Context, s *command.Session, c *command.Call, req *ap
 	}
 	req.IfPlan = would.Plan
 	return command.Preview{Consent: command.AskTerminal, Widens: would.Refusal != "", Show: func(s *command.Session) {
-		printApplied(s, would)
+		printApplied(s, *would)
 		s.PrintWarnings(would.Warnings)
 		for _, client := range would.CutOff {
-			s.PrintWarnings([]string{"this cuts off " + client})
+			s.PrintWarnings([]string{"this may cut off " + client})
 		}
 	}}, nil
 }

@@ -1,7 +1,13 @@
 package graph
 
 import (
+	"bytes"
+	"io"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -90,7 +96,7 @@ func TestYesOnATerminalPermitsWhatAScriptIsRefused(t *testing.T) {
 
 	env := []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=1m", "XDG_STATE_HOME=" + dir, "FLOE_TOKEN_FILE=" + token, "TERM=xterm"}
 	for _, c := range []struct{ script, warning string }{
-		{"link idle Old/X --at @old", "this cuts off the present target"},
+		{"link idle Old/X --at @old", "this may cut off the present target"},
 		{"access default allow", "this widens access"},
 		{"policy set orders --durable --max-age 1h", "may discard 1 queued event"},
 	} {
@@ -106,6 +112,32 @@ func TestYesOnATerminalPermitsWhatAScriptIsRefused(t *testing.T) {
 			return code == 0
 		})
 	}
+}
+
+// A node of the last release refuses a request with that field.
+func TestYesOnATerminalPermitsNoLossThatThePreviewLacks(t *testing.T) {
+	_, address := clitest.StartNode(t)
+	dir := t.TempDir()
+	token := filepath.Join(dir, "root.token")
+	clitest.MustRun(t, address, "token", "add", "root", "--role", "cluster", "--out", token)
+	clitest.MustRun(t, address, "access", "default", "deny", "--token-file", token)
+
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if bytes.Contains(body, []byte("allow_loss")) {
+			t.Errorf("the request permits a loss: %s", body)
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		node.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+
+	env := []string{"FLOE_ADDR=" + proxy.Listener.Addr().String(), "FLOE_TIMEOUT=1m", "XDG_STATE_HOME=" + dir, "FLOE_TOKEN_FILE=" + token}
+	s := clitest.StartOnPTY(t, env, "floe-bin", "apply", clitest.WriteTemp(t, "old.txt", "access default allow"))
+	s.Expect(`(?s)this widens access.*continue\?`)
+	s.Send("y\r")
+	s.Expect("to undo")
 }
 
 func TestAnswerNoLeavesTheStateUnchangedForAnyArguments(t *testing.T) {

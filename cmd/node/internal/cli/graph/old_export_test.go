@@ -61,6 +61,8 @@ var oldExportCases = []oldExportCase{
 	{name: "topic with an HTTP subscriber", after: []string{"create new", "http root new"}, want: kept, named: keptWarning},
 	{name: "topic with a worker", after: []string{"create new", "policy set new --durable", "group add new g", "nats root new g"},
 		want: kept, named: keptWarning},
+	{name: "topic with a link from another cluster", after: []string{"create new", "far-link new"},
+		want: kept, named: `kept: topic "new", because another cluster links to it`},
 	{name: "destroyed topic", after: []string{"destroy B"}, want: reverted, named: "+ topic B"},
 	{name: "subscribers of a named topic", after: []string{"ice A", "nats root A", "http root A"}, want: untouched},
 
@@ -70,12 +72,17 @@ var oldExportCases = []oldExportCase{
 	{name: "link to an Ice server", after: []string{"script link A Old/X --at @new"}, want: kept, named: "use floe unlink"},
 	{name: "moved link", before: []string{"script link A Old/X --at @old"}, after: []string{"script link A Old/X --at @new"},
 		want: refused, named: `the link from "A" to "Old/X"`, flag: loss},
+	{name: "link with fewer endpoints", before: []string{`script link A Old/X --at "tcp -h 127.0.0.1 -p 9:tcp -h 127.0.0.2 -p 9"`},
+		after: []string{`script link A Old/X --at "tcp -h 127.0.0.1 -p 9"`}, want: reverted, named: "127.0.0.2"},
 	{name: "group", before: []string{durableA}, after: []string{"group add A g", "pub A one"},
 		want: reverted, named: "set aside for floe failed replay: 1 queued event"},
 	{name: "prefetch", before: []string{durableA, "group add A g"}, after: []string{"group add A g --prefetch 2"}, want: reverted, named: "prefetch"},
 
 	{name: "durable policy with a backlog", after: []string{durableA, "ice A", "pub A one"}, want: reverted, named: "- policy set A"},
 	{name: "receipts", after: []string{durableA + " --receipts"}, want: reverted, named: "this ends --receipts"},
+	{name: "receipts with a publisher", after: []string{durableA + " --receipts", "nats-publish root A"},
+		want: refused, named: "if it waits for receipts", flag: loss},
+	{name: "receipts with only a subscriber", after: []string{durableA + " --receipts", "nats root A"}, want: reverted, named: "this ends --receipts"},
 	{name: "lifted age limit", before: []string{durableA + " --max-age 1h"}, after: []string{durableA}, want: reverted, named: "--max-age"},
 	{name: "lifted age limit with a backlog", before: []string{durableA + " --max-age 1h", "group add A g"},
 		after: []string{durableA, "pub A one"}, want: refused, named: `may discard 1 queued event of topic "A"`, flag: loss},
@@ -137,10 +144,13 @@ func TestUnattendedPruneOfAnOldExportOpensNothingAndCutsNobodyOff(t *testing.T) 
 			state, subscribers := s.state(), s.subscribers()
 
 			drift := 7
-			if c.want == untouched || c.want == kept && c.named != keptWarning {
+			if c.want == untouched || c.want == kept && !strings.Contains(c.named, "kept: topic") {
 				drift = 0 // no files could remove it
 			}
-			s.floe(drift, "apply --prune --diff --detailed-exit-code config")
+			diff := s.floe(drift, "apply --prune --diff --detailed-exit-code config")
+			if c.want == refused && strings.Contains(diff, "--if-plan") {
+				t.Errorf("the diff advises a command that is refused:\n%s", diff)
+			}
 
 			exit := 0
 			if c.want == refused {
