@@ -68,7 +68,7 @@ func (t *Topic) noteOddCost(f *fanout, ev *Event) {
 	if time.Since(seen.at) >= lossShown {
 		text, _ := ev.Parts().Context.Lookup("cost")
 		seen = oddCost{text: string(text[:min(len(text), maxCostText)]), counted: ev.Cost}
-		t.hub.log.Warn("an event's cost is no 32-bit integer", "topic", t.name, "cost", fmt.Sprintf("%q", seen.text), "counted_as", seen.counted)
+		t.hub.log.Warn("an event's cost is no 32-bit integer", "topic", t.name, "cost", seen.text, "counted_as", seen.counted)
 	}
 
 	seen.at = time.Now()

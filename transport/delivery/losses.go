@@ -245,6 +245,7 @@ func (s *lossSeries) describe(node string) string {
 	case lostSpool:
 		return fmt.Sprintf("the spool %s was missing at this node's start at %s, so any durable events in it are not delivered; "+
 			"if its disk is not mounted, drain and stop the node, mount the disk and start the node; "+
+			"if it has been mounted since, the events of the meantime are in the directory that it hides; "+
 			"if the drain leaves events, first move the directory aside for floe salvage; "+
 			"if the disk is lost, a restart at least ten minutes after that start ends this report", l.cause, at)
 	case lostUnstored:

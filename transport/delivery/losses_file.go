@@ -28,6 +28,9 @@ type savedLoss struct {
 	Several                            bool
 	At                                 time.Time
 	Harmless                           bool `json:",omitempty"`
+	// Unstored stands for lostUnstored, which is saved as lostFromQueue. After a downgrade, v0.15.0 would report a kind that
+	// it does not know as a broken manifest.
+	Unstored bool `json:",omitempty"`
 }
 
 func (all *losses) save(path string) error {
@@ -35,7 +38,11 @@ func (all *losses) save(path string) error {
 	all.mu.Lock()
 	for _, s := range all.series {
 		if l := s.latest; l.outlastsRestart() {
-			saved = append(saved, savedLoss{l.kind, l.from.kind, l.from.topic, l.from.name, l.from.address, l.cause, s.total, s.several, s.at, l.harmless})
+			kind, unstored := l.kind, l.kind == lostUnstored
+			if unstored {
+				kind = lostFromQueue
+			}
+			saved = append(saved, savedLoss{kind, l.from.kind, l.from.topic, l.from.name, l.from.address, l.cause, s.total, s.several, s.at, l.harmless, unstored})
 		}
 	}
 	all.mu.Unlock()
@@ -58,6 +65,9 @@ func (all *losses) load(path string) error {
 	defer all.mu.Unlock()
 	all.prune()
 	for _, l := range saved {
+		if l.Unstored {
+			l.Kind = lostUnstored
+		}
 		from := party{kind: l.Party, topic: l.Topic, name: l.Name, address: l.Address}
 		s := all.add(loss{kind: l.Kind, from: from, events: l.Events, cause: l.Cause, harmless: l.Harmless})
 		s.several = l.Several

@@ -3,10 +3,14 @@ package delivery
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/finding"
 	"floe/fsm"
@@ -171,6 +175,60 @@ func TestAbsentReceiversDivideOneShareOfCopies(t *testing.T) {
 	}
 }
 
+func TestAbsentReceiversOfManyTopicsDivideOneShareOfCopies(t *testing.T) {
+	storedElsewhere := func(sendsOneway bool) (stored int) {
+		withDurableTopic(t, func(t *testing.T, run *durableRun) {
+			const size = 200
+			names := []string{"a", "t1", "t2", "t3", "t4", "t5"}
+			for _, name := range append(names[1:], "other") {
+				run.g.create(name)
+				run.g.subscribe(name, "s")
+				run.g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: name, Durable: true}})
+			}
+			for refused := 0; refused < len(names); {
+				refused = 0
+				for _, name := range names {
+					if run.Topic(name).PublishAndConfirm(t.Context(), numberedEvent(0, onewaySize)) != nil {
+						refused++
+					}
+				}
+			}
+
+			for _, name := range names {
+				run.g.subscribe(name, "later")
+			}
+			for n := 0; sendsOneway && n < 300; n++ {
+				for _, name := range names {
+					run.Topic(name).Publish(numberedEvent(n, size).MarkOneway(), nil)
+				}
+				time.Sleep(100 * time.Millisecond)
+			}
+			stored = run.fillShare("other")
+		})
+		return stored
+	}
+
+	if with, without := storedElsewhere(true), storedElsewhere(false); with < without*2/3 || without < 10 {
+		t.Errorf("another topic stored %d events beside the copies, and %d without them", with, without)
+	}
+}
+
+func TestReceiverWithoutABacklogGetsAnEventThatExceedsItsPart(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.fillShare("a")
+		for i := range 5 {
+			run.g.subscribe("a", fmt.Sprint(i))
+		}
+
+		for n := range 3 {
+			run.Topic("a").Publish(numberedEvent(n, 10*onewaySize).MarkOneway(), nil)
+			time.Sleep(time.Second)
+			run.expect("a/0", n, n+1)
+		}
+		run.expect("a/1", 0, 1)
+	})
+}
+
 func TestOnewayEventsReachOrdinaryTopicsWhileTheDiskFails(t *testing.T) {
 	withDurableTopic(t, func(t *testing.T, run *durableRun) {
 		run.g.create("ordinary")
@@ -216,4 +274,20 @@ func TestTraceShowsWhoMissedAOnewayEvent(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
+}
+
+func TestMissedEventsAreSavedAsAKindThatTheLastReleaseKnows(t *testing.T) {
+	var before, after losses
+	before.report(hclog.NewNullLogger(), loss{kind: lostUnstored, from: party{kind: "subscriber", topic: "a", name: "s"}, events: 3})
+	path := filepath.Join(t.TempDir(), lossesFile)
+	if err := errors.Join(before.save(path), after.load(path)); err != nil {
+		t.Fatal(err)
+	}
+
+	if text, _ := os.ReadFile(path); !strings.Contains(string(text), fmt.Sprintf(`"Kind":%d,`, lostFromQueue)) {
+		t.Errorf("the file has %s", text)
+	}
+	if got := after.describe("n1"); len(got) != 1 || !strings.Contains(got[0].Text, "missed 3 events") {
+		t.Errorf("after a restart, the status has %q", got.Problems())
+	}
 }

@@ -14,8 +14,8 @@ import (
 // a reserve, in which a log may grow only while it holds less than half of what is still free. Each further log that fills
 // up leaves two thirds of the rest, and one whose readers keep up holds next to nothing.
 //
-// A log that has used its share can still store copies for single cursors. Those divide one further share, so that many
-// absent readers take no more than one.
+// A log that has used its share can still store copies for single cursors. The cursors of all such logs divide one
+// further share, so that many absent readers take no more than one.
 
 var (
 	// ErrOverShare is the error of [Log.CheckShare].
@@ -35,6 +35,8 @@ type shares struct {
 	total int64
 	gaps  int64 // the part of total; see Cursor.gapBytes
 	added int64 // admitted since then
+	// overCursors counts the durable cursors of the logs that have used their shares.
+	overCursors int
 }
 
 // Holding is the space that the durable cursors of one log take, and the largest of their backlogs.
@@ -44,6 +46,7 @@ type Holding struct {
 	held, added int64
 	gaps        int64   // the part of held; see Cursor.gapBytes
 	saved       *Cursor // set for a saved backlog, which may share its events with others
+	durables    int     // the number of those cursors
 	sharedDisks map[*spool.Log]bool
 }
 
@@ -79,7 +82,8 @@ func (l *Log) CheckShare(bytes int64) error {
 }
 
 // CheckCopy is like [Log.CheckShare] for an event that only this cursor gets. If the log has used its share, a cursor still
-// has room for its part of a further one, unless its own backlog takes most of the log's space.
+// has room for its part of a further one, unless its own backlog takes most of the log's space. A cursor without a backlog
+// has room for one event of any size, because its part may be smaller than that.
 func (c *Cursor) CheckCopy(bytes int64) error {
 	err := c.log.CheckShare(bytes)
 	if err == nil {
@@ -96,10 +100,12 @@ func (c *Cursor) CheckCopy(bytes int64) error {
 		return nil
 	}
 
-	if c.unconfirmed().Offset > h.held/2 {
+	backlog := c.unconfirmed().Offset
+	part := s.share() / int64(max(s.shares.overCursors, l.durables))
+	switch {
+	case backlog > h.held/2:
 		return ErrHoldsShare
-	}
-	if c.ownBytes(h.sharedDisks)+bytes > s.share()/int64(l.durables) {
+	case backlog > 0 && c.ownBytes(h.sharedDisks)+bytes > part:
 		return err
 	}
 	return nil
@@ -134,6 +140,13 @@ func (s *Store) measureShares() {
 		}
 	}
 	m.total += Footprint(saved)
+
+	m.overCursors = 0
+	for l, h := range m.logs {
+		if s.overShare(h, l.refused.Load()) {
+			m.overCursors += h.durables
+		}
+	}
 }
 
 // holding returns nil if the log has no durable cursor.
@@ -143,7 +156,7 @@ func (l *Log) holding() *Holding {
 	if l.durables == 0 {
 		return nil
 	}
-	h, shared := &Holding{sharedDisks: l.sharedDisks()}, int64(0)
+	h, shared := &Holding{durables: l.durables, sharedDisks: l.sharedDisks()}, int64(0)
 	for _, c := range l.cursors {
 		if !c.durable {
 			continue
