@@ -245,6 +245,7 @@ func TestHandlersApplyTheGrant(t *testing.T) {
 	})
 	start := w.group.View().Index
 	w.group.Must(fsm.CreateTopic{Name: "seen"}, fsm.Link{From: "seen", To: "a.x"}, fsm.Link{From: "a.x", To: "secret"},
+		fsm.CreateTopic{Name: "a.local"}, fsm.Link{From: "seen", To: "a.local"},
 		grantOn("anonymous"), grantOn("10.0.0.0/8", "secret"), grantOn("cluster:east", "a.x"),
 		fsm.SetGrant{Grant: access.Grant{Who: "token:team", Manage: []string{"a.>"}, Subscribe: []string{"seen", "east/*"}}})
 	for _, row := range [][4]string{ // the token, the request, and texts that the response has and lacks
@@ -264,7 +265,7 @@ func TestHandlersApplyTheGrant(t *testing.T) {
 		{"team", `POST /v1/topics/batch {"names":["a.3"]}`, "a.3", "error"},
 		{"team", `POST /v1/apply {"script":"link a.x secret"}`, "subscribe or manage on 'secret'", "exists"},
 		{"team", `POST /v1/apply/files {"files":[{"name":"r","text":"newrt|start\nnewrt|end\n"}]}`, "and routes needs", "secret"},
-		{"team", `POST /v1/apply {"script":"create a.x seen","prune":true}`, "revert_to", "seen"},
+		{"team", `POST /v1/apply {"script":"create a.x a.local seen","prune":true}`, "revert_to", "seen"},
 		{"team", `POST /v1/apply {"script":"create a.new","check":true}`, "a.new", "undo"},
 		{"team", `POST /v1/apply {"script":"create a.new","prune":true}`, `"destroy"`, "revert_to"},
 		{"root", `POST /v1/apply/files {"files":[{"name":"s","text":"access grant cluster:east"}]}`, "200", "undo"},

@@ -16,12 +16,19 @@ func TestDestroyWarnsOfLinksFromOtherClusters(t *testing.T) {
 	w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.Clusters = announcing{} })
 	for _, request := range []string{
 		"DELETE /v1/topics/plan?name=a.x",
-		`POST /v1/apply {"script":"create a.y","prune":true,"check":true}`,
 		"DELETE /v1/topics?name=a.x",
 	} {
 		if got := w.withToken(t, "team", request); !strings.Contains(got, `floe link there: 'east/e' to 'a.x' with cost 0, and 1 link that your grant hides"`) {
 			t.Errorf("%s: got %s", request, got)
 		}
+	}
+}
+
+func TestPruneKeepsATopicThatAnotherClusterLinksTo(t *testing.T) {
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.Clusters = announcing{} })
+	got := w.withToken(t, "team", `POST /v1/apply {"script":"create a.y","prune":true}`)
+	if !strings.Contains(got, "topic 'a.x', because another cluster links to it") || w.group.View().Graph.Topic("a.x") == nil {
+		t.Errorf("got %s", got)
 	}
 }
 

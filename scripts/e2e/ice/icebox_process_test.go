@@ -145,9 +145,11 @@ func TestIceGridShowsLogAndRestartsService(t *testing.T) {
 func TestOnlyAPersistentServiceReportsSavedEvents(t *testing.T) {
 	t.Parallel()
 	for kind, saves := range map[string]bool{"IceStorm.Transient=0": true, "IceStorm.Transient=1": false} {
-		config := boxConfig(t, floetest.NewIP(t), kind)
+		ip := floetest.NewIP(t)
+		config := boxConfig(t, ip, kind)
 		box := startBox(t, floetest.Binary(), config)
-		for _, command := range []string{"create T", "policy set T --durable", "group add T g", "pub T one"} {
+		deadLink := harness.TempFile(t, `create T; link T Far/T --at "tcp -h `+ip+` -p 9102"`)
+		for _, command := range []string{"apply " + deadLink, "pub T one"} {
 			floetest.Eventually(t, floetest.Patience, func() error {
 				if o := floetest.Floe(t, append(strings.Fields(command), config)...); o.Exit != 0 {
 					return fmt.Errorf("%s: %v", command, o)
@@ -157,7 +159,7 @@ func TestOnlyAPersistentServiceReportsSavedEvents(t *testing.T) {
 		}
 		box.Stop()
 		output := fmt.Sprint(box.Lines(), box.Stderr())
-		if !strings.Contains(output, "left undelivered") || strings.Contains(output, "saved for delivery") != saves {
+		if !strings.Contains(output, "left undelivered") || strings.Contains(output, "no event was left") || strings.Contains(output, "saved for delivery") != saves {
 			t.Errorf("%s: %s", kind, output)
 		}
 	}
