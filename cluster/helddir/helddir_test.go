@@ -200,6 +200,20 @@ func TestInnerDirectoryIsNotCreatedInAReplacedOuterOne(t *testing.T) {
 	}
 }
 
+func TestInnerDirectoryIsComparedAlthoughTheOuterOneStays(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "data")
+	spool := filepath.Join(path, "spool")
+	write(t, spool)
+	hold(t, path)
+	hold(t, spool)
+
+	replace(t, spool, "state")
+	must(t, helddir.Check(filepath.Join(path, "state")))
+	if err := helddir.Check(filepath.Join(spool, "state")); !isReplaced(err) {
+		t.Errorf("Check = %v", err)
+	}
+}
+
 func TestOnlyPathsInAHeldDirectoryAreChecked(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)

@@ -96,6 +96,21 @@ func TestOnewayEventsPassAFullShareOnEveryPath(t *testing.T) {
 	}
 }
 
+func TestLinkedTopicWithRoomStoresOnewayEventsBesideAFullShare(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.fillShare("a")
+		run.g.create("b")
+		run.g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "b", Durable: true}})
+		run.g.subscribe("b", "absent")
+		run.g.link("a", "b", 0)
+
+		run.sendOneway(0, 10)
+		time.Sleep(time.Second)
+		run.cutPower()
+		run.expect("b/absent", 0, 10)
+	})
+}
+
 func TestReportOfMissedEventsOutlastsTheFullShare(t *testing.T) {
 	withDurableTopic(t, func(t *testing.T, run *durableRun) {
 		stored := run.fillShare("a")

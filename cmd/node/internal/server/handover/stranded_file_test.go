@@ -57,6 +57,24 @@ func TestReportOfADeadMemberOutlastsARestartBeforeItsRemoval(t *testing.T) {
 	})
 }
 
+func TestReportIsSavedOnceAndWithoutAStop(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		defer strand(t, w)()
+		path := w.a.service.config.StrandedFile
+		file, err := os.Open(path) // so that its inode is not reused
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+
+		pass(time.Minute)
+		first, _ := file.Stat()
+		if now, _ := os.Stat(path); !os.SameFile(first, now) {
+			t.Error("the file was written again")
+		}
+	})
+}
+
 func TestRemovalWithoutAReportOutlastsARestart(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.view.Policies = []fsm.Policy{{Durable: true}}
