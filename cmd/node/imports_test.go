@@ -33,7 +33,7 @@ var allowed = map[string]string{
 	"transport/http":         state + support + "cluster transport/http/... transport/certs transport/delivery transport/federation transport/routeload",
 	"transport/ice":          state + support + "cluster transport/certs transport/delivery transport/ice/server transport/ice/internal/...",
 	"transport/ice/admin":    support + "topics transport/delivery transport/ice transport/ice/server transport/ice/internal/adminconfig",
-	"transport/ice/config":   "transport/certs transport/ice transport/ice/internal/adminconfig transport/ice/client transport/ice/icestorm transport/ice/proto transport/ice/discovery transport/ice/internal/websocket",
+	"transport/ice/config":   "transport/certs transport/ice transport/ice/internal/adminconfig transport/ice/client transport/ice/icestorm transport/ice/proto transport/ice/discovery transport/internal/websocket",
 	"transport/ice/client":   support + "topics transport/delivery transport/ice/internal/...",
 	"transport/ice/icestorm": support + "topics",
 	"transport/ice/internal": support,
@@ -61,6 +61,8 @@ var allowed = map[string]string{
 	"transport/internal/auth":    "fsm topics/access transport/certs",
 	"transport/internal/icelink": "topics transport/ice/proto",
 	"transport/internal/proxies": "transport/ice/proto",
+
+	"transport/internal/websocket": "transport/ice/proto",
 
 	"cluster":             "fsm cluster/atomicfile cluster/datadir cluster/finding cluster/helddir cluster/logstore cluster/wake cluster/internal/...",
 	"cluster/clustertest": "cluster cluster/logstore/...",

@@ -9,8 +9,8 @@ import (
 	"net"
 	"time"
 
-	"floe/transport/ice/internal/websocket"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/websocket"
 )
 
 // maxUnsent limits the data that the kernel buffers for a slow subscriber. That data is outside the memory budget and

@@ -15,8 +15,8 @@ import (
 
 	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
-	"floe/transport/ice/internal/websocket"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/websocket"
 )
 
 // wrapped is a listener that passes each accepted connection through wrap.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"floe/transport/ice"
-	"floe/transport/ice/internal/websocket"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/websocket"
 )
 
 func (s *scope) adapter(name string) Adapter {

@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"floe/transport/ice/internal/websocket"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/websocket"
 	"floe/transport/socket"
 )
 
