@@ -28,14 +28,6 @@ func Accept(nc net.Conn, origins ...string) (*Conn, error) {
 			offered, found = true, strings.EqualFold(string(name), subprotocol)
 			return found
 		},
-		OnHeader: func(key, value []byte) error {
-			if len(origins) > 0 && strings.EqualFold(string(key), "Origin") &&
-				!slices.Contains(origins, CanonicalOrigin(string(value))) {
-				return ws.RejectConnectionError(ws.RejectionStatus(http.StatusForbidden),
-					ws.RejectionReason("the origin is not allowed"))
-			}
-			return nil
-		},
 		OnBeforeUpgrade: func() (ws.HandshakeHeader, error) {
 			if offered && !found {
 				return nil, ws.RejectConnectionError(ws.RejectionStatus(http.StatusBadRequest),
@@ -44,6 +36,22 @@ func Accept(nc net.Conn, origins ...string) (*Conn, error) {
 			return nil, nil
 		},
 	}
+
+	admits := func(origin string) bool { return len(origins) == 0 || slices.Contains(origins, CanonicalOrigin(origin)) }
+	return accept(nc, upgrader, admits)
+}
+
+// accept reads the opening request and responds as upgrader says. A request with an Origin header gets 403 unless
+// admits returns true for the header's value.
+func accept(nc net.Conn, upgrader ws.Upgrader, admits func(origin string) bool) (*Conn, error) {
+	upgrader.OnHeader = func(key, value []byte) error {
+		if strings.EqualFold(string(key), "Origin") && !admits(string(value)) {
+			return ws.RejectConnectionError(ws.RejectionStatus(http.StatusForbidden),
+				ws.RejectionReason("the origin is not allowed"))
+		}
+		return nil
+	}
+
 	c := newConn(nc, ws.StateServerSide)
 	if first, err := c.in.Peek(1); err == nil && (first[0] < 'A' || first[0] > 'Z') {
 		return nil, errors.New("opening request: not HTTP")
