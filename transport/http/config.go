@@ -208,7 +208,7 @@ type Config struct {
 	Collectors []prometheus.Collector
 	// RefuseReserved rejects routes for the message types that RMR reserves for itself.
 	RefuseReserved bool
-	// Hosts lists the host names, besides localhost, that an unauthenticated loopback listener accepts. "*" allows all.
+	// Hosts lists the host names, besides localhost, that an unauthenticated listener accepts over loopback. "*" allows all.
 	Hosts []string
 	// EventSizeMax is the size in bytes of the largest event that Events accepts, or 0 if unknown. It lets the server
 	// reject larger requests early.

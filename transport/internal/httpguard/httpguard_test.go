@@ -1,9 +1,11 @@
 package httpguard
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -32,6 +34,38 @@ func TestCheckHost(t *testing.T) {
 		}
 		if !passes("0.0.0.0", host) || !passes("::1", host, "*") {
 			t.Errorf("%q is refused where every name is allowed", host)
+		}
+	}
+}
+
+func TestCheckHostGuardsAWildcardListenerOnlyAtLocalhost(t *testing.T) {
+	for dialed, guarded := range map[string]bool{
+		"127.0.0.1": true, "::ffff:127.0.0.1": true, "::1": true, "127.0.1.1": false, "10.0.0.1": false,
+	} {
+		ctx := context.WithValue(ListenerContext(listenerAt{ip: "::"}), http.LocalAddrContextKey, listenerAt{ip: dialed}.Addr())
+		r := httptest.NewRequestWithContext(ctx, "GET", "http://other.test/", nil)
+		if err := CheckHost(r, nil); (err != nil) != guarded {
+			t.Errorf("at %s: %v", dialed, err)
+		}
+		if err := CheckHost(r, []string{"other.test"}); err != nil {
+			t.Errorf("an allowed name at %s: %v", dialed, err)
+		}
+	}
+}
+
+func TestCheckPageAdmitsLoopbackAndAllowedHosts(t *testing.T) {
+	for origin, admitted := range map[string]bool{
+		"http://localhost:5173": true, "https://App.LocalHost": true, "http://127.0.0.2": true, "http://[::1]:80": true,
+		"https://Floe.test.:8443": true, "http://10.0.0.1": true,
+		"http://10.0.0.2": false, "http://localhost.other.test": false, "http://127.0.0.1.other.test": false,
+		"http://a.floe.test": false, "http://notlocalhost": false, "null": false, "file://": false, "": false, "http://%": false,
+	} {
+		err := CheckPage(origin, []string{"", "floe.test", "10.0.0.1"})
+		if (err == nil) != admitted || err != nil && !strings.Contains(err.Error(), "--allow-host") {
+			t.Errorf("%q: %v", origin, err)
+		}
+		if err := CheckPage(origin, []string{"*"}); err != nil {
+			t.Errorf("%q where every name is allowed: %v", origin, err)
 		}
 	}
 }
