@@ -84,11 +84,11 @@ func (u setup) want(c cell) string {
 	return c.want
 }
 
-// TestListenersAdmitOnlyWhomTheySay tries every client at every listener from beyond loopback, and judges each
-// operation by its effect.
+// TestListenersAdmitOnlyWhomTheySay tries every client at every listener from beyond loopback, and web pages on the
+// node's machine. It judges each operation by its effect.
 func TestListenersAdmitOnlyWhomTheySay(t *testing.T) {
 	t.Parallel()
-	cells := readAdmissions(t)
+	cells := readAdmissions(t, admissions)
 	for _, name := range listenerNames(t) {
 		if !slices.ContainsFunc(cells, func(c cell) bool { return c.listener == name && c.want != "" }) {
 			t.Fatalf("the listener %s needs a column in the table, with a client that it admits", name)
@@ -102,6 +102,13 @@ func TestListenersAdmitOnlyWhomTheySay(t *testing.T) {
 				needHelm(t)
 			}
 			harness.InOwnNetwork(t, func() { checkCells(t, u, cells) })
+		})
+	}
+
+	for _, from := range []string{"loopback", "forwarded", "network"} {
+		t.Run("pages from "+from, func(t *testing.T) {
+			t.Parallel()
+			harness.InOwnNetwork(t, func() { checkPages(t, from) })
 		})
 	}
 }
@@ -121,8 +128,8 @@ func checkCells(t *testing.T, u setup, cells []cell) {
 	}
 }
 
-func readAdmissions(t *testing.T) (cells []cell) {
-	lines := strings.Split(strings.TrimSpace(admissions), "\n")
+func readAdmissions(t *testing.T, table string) (cells []cell) {
+	lines := strings.Split(strings.TrimSpace(table), "\n")
 	listeners := strings.Fields(lines[0])[2:]
 	for _, line := range lines[1:] {
 		words := strings.Fields(line)

@@ -39,7 +39,9 @@ func (w wrapped) Accept() (net.Conn, error) {
 }
 
 // acceptWebSocket is the server's side of the upgrade.
-func acceptWebSocket(nc net.Conn) (net.Conn, error) { return websocket.Accept(nc) }
+func acceptWebSocket(nc net.Conn) (net.Conn, error) {
+	return websocket.Accept(nc, func(string) error { return nil })
+}
 
 // certificate returns a self-signed certificate for 127.0.0.1.
 func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {

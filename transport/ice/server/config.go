@@ -5,14 +5,19 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"floe/transport/ice/proto"
 	"floe/transport/internal/auth"
+	"floe/transport/internal/httpguard"
 	"floe/transport/internal/listen"
+	"floe/transport/internal/websocket"
 )
 
 // Config configures a [Server]. Zero values select the defaults, which are given in parentheses.
@@ -91,6 +96,20 @@ type Transport struct {
 	// Origins, unless empty, lists the web origins that may open a WebSocket, separated by spaces. They are in lower
 	// case and have no default port.
 	Origins string
+	// LocalPages admits only the web pages of loopback and of PageHosts, where "*" admits all.
+	LocalPages bool
+	PageHosts  []string
+}
+
+// checkOrigin returns an error unless a web page may open a WebSocket.
+func (t Transport) checkOrigin(origin string) error {
+	if t.LocalPages {
+		return httpguard.CheckPage(origin, t.PageHosts)
+	}
+	if t.Origins != "" && !slices.Contains(strings.Fields(t.Origins), websocket.CanonicalOrigin(origin)) {
+		return fmt.Errorf("the origin %.300q is not in AllowedOrigins", origin)
+	}
+	return nil
 }
 
 func (c Config) withDefaults() Config {

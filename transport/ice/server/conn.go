@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"runtime/debug"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -166,7 +165,7 @@ func (c *conn) open() error {
 		return err
 	}
 	if t.WebSocket {
-		ws, err := websocket.Accept(c.stream, strings.Fields(t.Origins)...)
+		ws, err := websocket.Accept(c.stream, t.checkOrigin)
 		if err != nil {
 			return fmt.Errorf("websocket: %w", err)
 		}

@@ -243,3 +243,26 @@ func TestStalledWebSocketFrameClosesConnection(t *testing.T) {
 		eventually(t, "the bad input is counted", func() bool { return h.Stats()[0].BadInput == uint64(len(cases)) })
 	})
 }
+
+func TestTransportAdmitsOnlyThePagesThatItNames(t *testing.T) {
+	listed := Transport{Origins: "https://a https://b"}
+	local := Transport{LocalPages: true, PageHosts: []string{"a"}}
+	for _, c := range []struct {
+		transport Transport
+		origin    string
+		admitted  bool
+	}{
+		{Transport{}, "null", true},
+		{listed, "HTTPS://B:443", true},
+		{listed, "http://a", false},
+		{listed, "http://localhost", false},
+		{Transport{Origins: "none"}, "http://none", false},
+		{local, "http://a:8080", true},
+		{local, "http://localhost", true},
+		{local, "https://b", false},
+	} {
+		if err := c.transport.checkOrigin(c.origin); (err == nil) != c.admitted {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

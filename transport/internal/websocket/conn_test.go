@@ -142,7 +142,7 @@ func FuzzHandshake(f *testing.F) {
 	f.Add("HTTP/1.1 101 OK\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Extensions: a; b=\"c\"\r\n\r\n")
 	f.Fuzz(func(t *testing.T, header string) {
 		w := reading(header)
-		if _, err := Accept(w); (err == nil) != strings.HasPrefix(w.out.String(), "HTTP/1.1 101") {
+		if _, err := Accept(w, func(string) error { return nil }); (err == nil) != strings.HasPrefix(w.out.String(), "HTTP/1.1 101") {
 			t.Errorf("error %v with the response %q", err, w.out.String())
 		}
 		if _, err := Open(reading(header), "h:1", "/"); err == nil {

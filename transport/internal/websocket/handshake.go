@@ -1,13 +1,13 @@
 package websocket
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/gobwas/ws"
@@ -20,8 +20,8 @@ const (
 )
 
 // Accept performs the server's side of the opening handshake, for any path.
-// The caller sets the deadline. If origins are given, a client that sends an Origin header must have one of them.
-func Accept(nc net.Conn, origins ...string) (*Conn, error) {
+// The caller sets the deadline. If the client sends an Origin header, an error of checkOrigin refuses the client.
+func Accept(nc net.Conn, checkOrigin func(origin string) error) (*Conn, error) {
 	var offered, found bool
 	upgrader := ws.Upgrader{
 		Protocol: func(name []byte) bool {
@@ -37,8 +37,12 @@ func Accept(nc net.Conn, origins ...string) (*Conn, error) {
 		},
 	}
 
-	admits := func(origin string) bool { return len(origins) == 0 || slices.Contains(origins, CanonicalOrigin(origin)) }
-	return accept(nc, upgrader, admits)
+	var refusal error
+	c, err := accept(nc, upgrader, func(origin string) bool {
+		refusal = checkOrigin(origin)
+		return refusal == nil
+	})
+	return c, cmp.Or(refusal, err)
 }
 
 // accept reads the opening request and responds as upgrader says. A request with an Origin header gets 403 unless

@@ -238,7 +238,7 @@ func (o *options) checkAdvertise() error {
 	return nil
 }
 
-// allowedHosts returns the Host header values that loopback HTTP listeners accept: the machine's hostname, and the
+// allowedHosts returns the Host header values that HTTP listeners accept over loopback: the machine's hostname, and the
 // names in the node's settings.
 func (o *options) allowedHosts() []string {
 	var names []string
@@ -259,6 +259,15 @@ func (o *options) allowedHosts() []string {
 		names = append(names, e.Host)
 	}
 	return names
+}
+
+// pageHosts returns the hosts, besides loopback, whose web pages may call an Ice listener on loopback.
+func (o *options) pageHosts() []string {
+	hosts := o.allowedHosts()
+	for _, ip := range InterfaceAddresses() {
+		hosts = append(hosts, ip.String())
+	}
+	return hosts
 }
 
 // InterfaceAddresses returns the addresses at which other machines can reach this one, IPv4 first.

@@ -206,6 +206,10 @@ func (s *sockets) openIce(o *options, name, at, host string, kind proto.Endpoint
 		return err
 	}
 	s.published["ice"] = append(s.published["ice"], endpoint(kind, advertised, port))
+	if t.WebSocket && firstExternal([]string{l.Addr().String()}) == "" {
+		t.LocalPages = true
+		t.PageHosts = o.pageHosts()
+	}
 	l = s.restrict(o, name, t.Name, l)
 	s.ice = append(s.ice, iceSocket{s.byPeer[t.Name].Listener(l), t, ice.RoleAll})
 	if packets != nil {

@@ -123,8 +123,8 @@ func nodeSettings(c *server.Config) []setting {
 				"any listener can have its own list, as in '10.0.0.0/24; nbi=10.0.0.7', and that of ice-ssl or ice-wss " +
 				"admits clients without a certificate"},
 		{name: "allow-host", to: &c.AllowHosts, value: flagvalue.AddingUp(flagvalue.HostNames(), ","),
-			help: "let --http, --nbi and --metrics on loopback accept `NAME[,...]` as Host, " +
-				"besides this machine's; * for any"},
+			help: "over loopback, accept `NAME[,...]` besides this machine's: as Host at --http, --nbi and --metrics, " +
+				"and as a web page's host at --ice-ws and --ice-wss; * for any"},
 		{name: "insecure", to: &c.Insecure, value: flagvalue.AddingUp(flagvalue.Insecure(), ","), bare: flagvalue.InsecureByDefault,
 			help: "allow peer, http or both (without a value) to listen beyond loopback without TLS; " +
 				"nats keeps --nats in plaintext"},
