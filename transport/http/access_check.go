@@ -30,7 +30,7 @@ type question struct {
 
 // check explains whether a principal may perform an action on a topic.
 func (s *grantService) check(ctx context.Context, v *fsm.View, q query) (out api.Decision, err error) {
-	who, err := parsePrincipal(q.Get("who"))
+	who, err := parsePrincipal(v, q.Get("who"))
 	if err != nil {
 		return out, err
 	}

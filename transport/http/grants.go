@@ -50,7 +50,12 @@ func grantOf(who string, p api.Permissions) access.Grant {
 	return access.Grant{Who: who, Publish: p.Publish, Subscribe: p.Subscribe, Manage: p.Manage}
 }
 
-func parsePrincipal(text string) (string, error) {
+func parsePrincipal(v *fsm.View, text string) (string, error) {
+	name, _ := access.TokenName(text)
+	if err := checkNotSecret(v, name); err != nil {
+		return "", err
+	}
+
 	who, err := access.ParsePrincipal(text)
 	if err != nil {
 		return "", errorf(api.BadRequest, "%v", err)
@@ -65,7 +70,7 @@ func requester(r *http.Request, tls bool) *fsm.Requester {
 }
 
 func (s *grantService) set(ctx context.Context, r *http.Request, req api.Grant) (api.GrantChanged, error) {
-	who, err := parsePrincipal(req.Who)
+	who, err := parsePrincipal(s.replica.View(), req.Who)
 	if err != nil {
 		return api.GrantChanged{}, err
 	}
@@ -85,7 +90,7 @@ func (s *grantService) set(ctx context.Context, r *http.Request, req api.Grant) 
 }
 
 func (s *grantService) revoke(ctx context.Context, r *http.Request) (api.GrantChanged, error) {
-	who, err := parsePrincipal(queryOf(r).Get("who"))
+	who, err := parsePrincipal(s.replica.View(), queryOf(r).Get("who"))
 	if err != nil {
 		return api.GrantChanged{}, err
 	}

@@ -114,6 +114,8 @@ func (s *memberService) changeKeys(ctx context.Context, r *http.Request, req api
 	switch {
 	case req.Do == "add" && len(req.Key) > 0 && req.ID == "":
 		setAuditDetail(r, "add the gossip key %s", cluster.KeyID(req.Key))
+	case len(req.ID) > len(cluster.KeyID(nil)): // it may be the key itself, which no log may get
+		return api.Keys{}, errorf(api.BadRequest, "that is too long for the id of a key; floe keys list shows the ids")
 	case (req.Do == "use" || req.Do == "remove") && req.ID != "" && req.Key == nil:
 		setAuditDetail(r, "%s the gossip key %q", req.Do, req.ID)
 	default:

@@ -17,7 +17,7 @@ import (
 // revokeName revokes all certificates of a principal that were issued until now. It spares the certificates of running
 // nodes and of the request itself.
 func (s *grantService) revokeName(ctx context.Context, r *http.Request, name string) (out api.GrantChanged, err error) {
-	who, err := parsePrincipal(name)
+	who, err := parsePrincipal(s.replica.View(), name)
 	if err != nil {
 		return out, err
 	}

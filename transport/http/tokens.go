@@ -2,9 +2,9 @@ package http
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -116,7 +116,7 @@ func explainRefusedToken(verb string, err error) error {
 func (s *tokenService) newToken(req api.NewToken, now time.Time) (fsm.Token, error) {
 	t := fsm.Token{Name: req.Name, Made: now.UnixNano()}
 	ttl, err := lifetime(req.TTLSeconds)
-	if err != nil {
+	if err := cmp.Or(checkNotSecret(s.replica.View(), req.Name), err); err != nil {
 		return t, err
 	}
 	if req.Join {
@@ -173,7 +173,7 @@ func (s *tokenService) renew(ctx context.Context, r *http.Request, req api.Renew
 		return api.Token{}, err
 	}
 	old, err := v.AccessToken(req.Name)
-	if err != nil {
+	if err := cmp.Or(checkNotSecret(v, req.Name), err); err != nil {
 		return api.Token{}, err
 	}
 
@@ -201,7 +201,7 @@ func (s *tokenService) retireOp(ctx context.Context, r *http.Request) (fsm.Retir
 		return op, err
 	}
 	t, err := v.AccessToken(op.Name)
-	if err != nil {
+	if err := cmp.Or(checkNotSecret(v, op.Name), err); err != nil {
 		return op, err
 	}
 
@@ -241,6 +241,9 @@ func (s *tokenService) removeOp(ctx context.Context, r *http.Request) (fsm.DropT
 	name := queryOf(r).Get("name")
 	v, err := s.replica.Read(ctx)
 	if err != nil {
+		return fsm.DropToken{}, err
+	}
+	if err := checkNotSecret(v, name); err != nil {
 		return fsm.DropToken{}, err
 	}
 	if !s.tls && locksOut(v, name) {
@@ -321,17 +324,6 @@ func locksOut(v *fsm.View, name string) bool {
 		last = last || isAdmin && t.Name == name
 	}
 	return last && admins == 1 && accessTokens > 1
-}
-
-// newSecret returns 256 random bits, with a prefix that identifies the kind of token.
-func newSecret(join bool) string {
-	var b [32]byte
-	rand.Read(b[:]) // never fails
-	text := base64.RawURLEncoding.EncodeToString(b[:])
-	if join {
-		return "floe-join-" + text
-	}
-	return "floe-" + text
 }
 
 func tokenValue(t fsm.Token) api.Token {
