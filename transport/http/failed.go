@@ -7,10 +7,12 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 	"floe/transport/http/internal/setaside"
 	"floe/transport/internal/failed"
 )
@@ -64,12 +66,31 @@ func (s *failedService) list(ctx context.Context, _ *fsm.View, q query) (api.Fai
 		sameTopic := f.Topic != nil && *f.Topic == q.Get("topic")
 		otherTopic := q.Has("topic") && !sameTopic
 		otherReceiver := q.Has("receiver") && f.Receiver != q.Get("receiver")
-		return otherTopic || otherReceiver || checkFailed(ctx, f.Topic, access.Manage) != nil
+		return otherTopic || otherReceiver || checkFailed(ctx, f.Topic, access.Manage) != nil ||
+			isOfHiddenLink(s.replica.View(), permissionsIn(ctx), f)
 	})
 	for i, f := range list.Files {
 		list.Files[i].ReplayWarning = replayWarning(s.replica.View(), f)
 	}
 	return list, nil
+}
+
+// isOfHiddenLink reports whether a file belongs to a link whose target the permissions p hide. Its path and its lines name
+// that target. The other requests need the file's id, which is random, so leaving it out of the list hides it completely.
+func isOfHiddenLink(v *fsm.View, p *access.Permissions, f api.FailedFile) bool {
+	if p == nil || !f.Link {
+		return false
+	}
+
+	if t := v.Graph.Topic(*f.Topic); t != nil {
+		for _, l := range t.Links {
+			if name, _ := plan.LinkName(v, l); name == f.Receiver {
+				return !v.SeesTarget(p, l)
+			}
+		}
+	}
+	_, topic, _ := strings.Cut(f.Receiver, "/") // a link that is gone has the name INSTANCE/TOPIC
+	return !p.Allows(access.See, topic) && !p.AllowsRemote(access.See, f.Receiver)
 }
 
 // replayWarning returns the value of api.FailedFile.ReplayWarning.

@@ -89,3 +89,32 @@ func TestOnlyACallerWithoutAGrantReadsDamagedLines(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedListHidesTheFilesOfHiddenLinks(t *testing.T) {
+	for _, c := range []struct {
+		target, token  string
+		linked, listed bool
+	}{
+		{target: "secret", token: "team", linked: true},
+		{target: "secret", token: "team"},
+		{target: "secret", token: "operator", linked: true, listed: true},
+		{target: "a.y", token: "team", linked: true, listed: true},
+		{target: "a.y", token: "team", listed: true},
+	} {
+		dir := failed.In(t.TempDir())
+		w, _ := actionFixture(t, dir)
+		w.group.Must(fsm.SetMember{Member: fsm.Member{ID: "n1"}}, fsm.CreateTopic{Name: "a.y"})
+		if c.linked {
+			w.group.Must(fsm.Link{From: "a.x", To: c.target})
+		}
+		line := fmt.Sprintf(`{"topic":"a.x","link":"%s/topic.%s"}`+"\n", w.group.View().Graph.Instance(), c.target)
+		if err := dir.Append(failed.Kind{Link: true}.Mark(dir.Path("a.x", c.target)), []byte(line)); err != nil {
+			t.Fatal(err)
+		}
+
+		got := w.withToken(t, c.token, "GET /v1/failed")
+		if !strings.HasPrefix(got, "200") || strings.Contains(got, c.target) != c.listed {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
