@@ -172,11 +172,21 @@ func (s *Definitions) find(name string, modeMatters bool) (*operation, error) {
 	first := all[0]
 	for _, other := range all[1:] {
 		if modeMatters || other.digest != first.digest {
-			return nil, fmt.Errorf("the operation %s is ambiguous: %s (%s) and %s (%s) define it differently",
-				first.name, first.owner, first.at.place(), other.owner, other.at.place())
+			return nil, &AmbiguousError{Operation: first.name,
+				definers: fmt.Sprintf("%s (%s) and %s (%s)", first.owner, first.at.place(), other.owner, other.at.place())}
 		}
 	}
 	return first, nil
+}
+
+// AmbiguousError reports an operation with several meanings. Its text names two of their interfaces and files.
+type AmbiguousError struct {
+	Operation string
+	definers  string
+}
+
+func (e *AmbiguousError) Error() string {
+	return fmt.Sprintf("the operation %s is ambiguous: %s define it differently", e.Operation, e.definers)
 }
 
 // failure unwinds the recursion of the parser or a codec, as a panic that catch converts to an error.

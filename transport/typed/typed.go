@@ -162,7 +162,18 @@ type event struct {
 }
 
 func (e *event) appendJSON(dst []byte, limit int) ([]byte, error) {
-	return e.definitions.AppendJSON(dst, string(e.operation), e.encaps, limit)
+	out, err := e.definitions.AppendJSON(dst, string(e.operation), e.encaps, limit)
+	return out, forAnyClient(err)
+}
+
+// forAnyClient removes the names of interfaces and files from an error. A client with a grant may not read the
+// definitions, and the clients of a node share results.
+func forAnyClient(err error) error {
+	if ambiguous, ok := errors.AsType[*slice.AmbiguousError](err); ok {
+		return fmt.Errorf("the operation %s is ambiguous: several interfaces define it differently; "+
+			"floe slice show lists them, and floe slice load --interface chooses one", ambiguous.Operation)
+	}
+	return err
 }
 
 // Text returns an event as a call on one line, shortened to about limit bytes.
@@ -174,7 +185,8 @@ func (s *Session) Text(subject []byte, operation string, encaps []byte, limit in
 		s.converter.oneLarge.Lock()
 		defer s.converter.oneLarge.Unlock()
 	}
-	return s.chosen.ShortText(operation, encaps, limit)
+	text, err := s.chosen.ShortText(operation, encaps, limit)
+	return text, forAnyClient(err)
 }
 
 // AppendEncapsulation appends the encoding of an operation's parameters, which args holds as a JSON object. It also
@@ -189,7 +201,7 @@ func (s *Session) AppendEncapsulation(dst, subject, operation, args []byte, limi
 	}
 	if err != nil {
 		s.converter.refused.Add(1)
-		return dst, 0, err
+		return dst, 0, forAnyClient(err)
 	}
 	return out, mode, nil
 }

@@ -351,3 +351,19 @@ func TestLargeResultsReuseBuffersWithoutSharingThem(t *testing.T) {
 		t.Errorf("two more results have allocated %d bytes", allocated)
 	}
 }
+
+func TestAmbiguousOperationNamesNoInterfaceOrFile(t *testing.T) {
+	s := newNode().load(definitions).Session()
+	small, _ := structs(1, 0)
+	large, _ := structs(2*smallEvent, 0)
+
+	_, textErr := s.Text([]byte("t"), "many", small, 100)
+	_, _, publishErr := s.AppendEncapsulation(nil, []byte("t"), []byte("many"), []byte("{}"), 100)
+	for _, got := range []string{
+		convert(&s, "t", "many", small), convert(&s, "t", "many", large), fmt.Sprint(textErr), fmt.Sprint(publishErr),
+	} {
+		if !strings.Contains(got, "many is ambiguous") || strings.Contains(got, "::M") || strings.Contains(got, "m.ice") {
+			t.Errorf("got %s", got)
+		}
+	}
+}
