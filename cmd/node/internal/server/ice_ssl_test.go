@@ -155,6 +155,10 @@ func TestStatusNamesTheRefusedTLSClients(t *testing.T) {
 		want("hosts 10.9.9.8, 10.9.9.9: admit")
 		time.Sleep(time.Second)
 		want("")
+
+		g.secure.listWaivesCertificate = true
+		g.admits("ssl", "connection", site, from, from)
+		want("which then needs no certificate; or remove that list")
 	})
 }
 

@@ -118,6 +118,7 @@ func New(c Config) (*Node, error) {
 	n.limitMemory()
 	n.denials = newDenials(n.audit)
 	n.gate = newGate(n.log.Named("access"))
+	n.gate.secure.listWaivesCertificate = !n.options.IceBox && n.options.IceService.Communicator.SSL == nil
 	for _, step := range []func() error{
 		n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.holdDataDir, n.openCluster, n.makePresence,
 		n.makeFederation, n.openBudget,

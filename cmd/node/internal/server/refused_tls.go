@@ -13,6 +13,8 @@ import (
 // an error then. A port scanner looks the same, so this is only a warning.
 type refusedTLS struct {
 	hosts refusedClients
+	// listWaivesCertificate is set if floe's flags decide who needs a certificate, and no Ice configuration.
+	listWaivesCertificate bool
 }
 
 // forCertificate implements the Ice server's Config.BadCertificate.
@@ -32,7 +34,12 @@ func (r *refusedTLS) forAddress(from netip.Addr, listener string, ranges []netip
 	for _, p := range ranges {
 		list.WriteString(p.String() + ",")
 	}
-	r.hosts.add(from.String(), fmt.Sprintf("admit your own with %s=%sADDRESS in --allow-from or Floe.AllowFrom", listener, &list))
+
+	remedy := fmt.Sprintf("admit your own with %s=%sADDRESS in --allow-from or Floe.AllowFrom", listener, &list)
+	if r.listWaivesCertificate {
+		remedy += ", which then needs no certificate; or remove that list, to admit any host that has a certificate"
+	}
+	r.hosts.add(from.String(), remedy)
 }
 
 func (r *refusedTLS) warnings() []string {
