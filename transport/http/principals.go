@@ -31,6 +31,7 @@ type census struct {
 	view         *fsm.View
 	certificates func() (clients []certs.Holder, nodes map[string]string)
 	clusters     func() map[string]string
+	members      func() []certs.Member
 	// holders maps the principals of certificates to their highest roles.
 	holders func() map[string]fsm.Role
 }
@@ -39,6 +40,7 @@ func (s *grantService) census(ctx context.Context, v *fsm.View) *census {
 	c := &census{view: v}
 	c.certificates = sync.OnceValues(func() ([]certs.Holder, map[string]string) { return s.principals.Certificates(ctx) })
 	c.clusters = sync.OnceValue(func() map[string]string { return s.principals.Clusters(ctx) })
+	c.members = sync.OnceValue(func() []certs.Member { return s.memberCertificates(ctx) })
 	c.holders = sync.OnceValue(c.findHolders)
 	return c
 }
@@ -121,7 +123,10 @@ func (c *census) warnings(g access.Grant) (all []string) {
 	if _, isToken := access.TokenName(g.Who); isToken && role == "" { // a file may set it before the token exists
 		all = append(all, g.Who+" matches no known principal: its grant applies once floe token add creates it")
 	}
-	if !known {
+	if node := c.nodeNamed(g.Who); node != "" {
+		all = append(all, fmt.Sprintf("%s is also the certificate of this cluster's node %s, so the grant limits commands that use that "+
+			"certificate; give another holder its own name with floe cert client, or link another cluster with floe clusters add", g.Who, node))
+	} else if !known {
 		_, why := c.resolve(g.Who)
 		if why == "" {
 			why = "no running node has seen a valid certificate with that name"
@@ -137,6 +142,19 @@ func (c *census) warnings(g access.Grant) (all []string) {
 		}
 	}
 	return all
+}
+
+// nodeNamed returns a member whose certificate is the principal who, or "".
+func (c *census) nodeNamed(who string) string {
+	if !access.IsCertificate(who) {
+		return ""
+	}
+	for _, m := range c.members() {
+		if m.Principal == who {
+			return m.Node
+		}
+	}
+	return ""
 }
 
 // patternMistake explains a * or > that is not a wildcard, or returns "".

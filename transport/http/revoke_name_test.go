@@ -150,3 +150,17 @@ func TestRevocationWarnsOnlyOfSilentMembersThatItMayLockOut(t *testing.T) {
 		}
 	}
 }
+
+func TestGrantOnTheNameOfAMemberNamesThatNode(t *testing.T) {
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) {
+		c.MemberCertificates = func(context.Context) []certs.Member {
+			return []certs.Member{{Node: "n1", Principal: "cert:n1"}, {Node: "n2", Silent: true}}
+		}
+	})
+	for who, isMember := range map[string]bool{"cert:n1": true, "cert:n3": false} {
+		got := w.withToken(t, "root", `POST /v1/access?check=true {"who":"`+who+`"}`)
+		if strings.Contains(got, "this cluster's node n1") != isMember || strings.Contains(got, "no known principal") == isMember {
+			t.Errorf("%s: %s", who, got)
+		}
+	}
+}
