@@ -277,7 +277,7 @@ func (s *traceService) nativeSubscribers(topic *topics.Topic) (all []api.TraceNa
 	name := script.QuoteTopic(topic.Name)
 	here, nodes := s.natives.Interest(topic.ID)
 	how := "subscribed over HTTP"
-	if slices.ContainsFunc(s.replica.View().Members, func(m fsm.Member) bool { return m.Address("nats") != "" }) {
+	if v := s.replica.View(); v.AnyMemberHas("nats") || v.AnyMemberHas("nats-ws") {
 		how = "subscribed over NATS or HTTP"
 	}
 	if self := s.replica.node.ID(); here > 0 {

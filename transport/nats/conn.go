@@ -36,14 +36,15 @@ const (
 type conn struct {
 	confirmation // used only by the reader
 
-	server  *Server
-	id      uint64
-	tcp     net.Conn             // the raw socket, without TLS
-	secure  *tls.ConnectionState // nil unless the client presented a certificate
-	client  *native.Client
-	out     output
-	written chan struct{} // closed once out has stopped writing
-	settled func()        // out.releaseLine, bound once so that a PING does not allocate
+	server   *Server
+	listener *listener
+	id       uint64
+	tcp      net.Conn             // the raw socket, without TLS
+	secure   *tls.ConnectionState // nil unless the client presented a certificate
+	client   *native.Client
+	out      output
+	written  chan struct{} // closed once out has stopped writing
+	settled  func()        // out.releaseLine, bound once so that a PING does not allocate
 
 	// Used only by the reading goroutine.
 	in        io.Reader
@@ -77,11 +78,11 @@ type conn struct {
 	ping, closer, lingering *time.Timer
 }
 
-func newConn(s *Server, id uint64, tcp, nc net.Conn, name string) *conn {
-	c := &conn{server: s, id: id, tcp: tcp, options: defaultOptions, written: make(chan struct{}), unwatch: func() {}}
+func newConn(s *Server, l *listener, id uint64, tcp, nc net.Conn) *conn {
+	c := &conn{server: s, listener: l, id: id, tcp: tcp, options: defaultOptions, written: make(chan struct{}), unwatch: func() {}}
 	c.about = clients.Info{Address: tcp.RemoteAddr().String(), Since: time.Now()}
 	c.toldWithheld = map[clients.Subscription]bool{}
-	c.client = s.config.Native.Connect(name, &c.out)
+	c.client = s.config.Native.Connect(c.ID().String(), &c.out)
 	c.in = nc
 	c.out = output{nc: nc, uncopied: uncopiedTLS, client: c.client, timeout: s.config.SendTimeout, ended: c.outputEnded}
 	if plain := socket.Wrap(nc); plain != nil {
@@ -132,7 +133,13 @@ func (c *conn) read() {
 	in := readbuf.Buffer{Busy: busyInput}
 	var b []byte
 	for err := error(nil); err == nil; {
+		unconsumed := len(b)
 		b, err = in.Read(c.in, b)
+		var frameErr error
+		if c.out.framing != nil {
+			b, frameErr = c.unframe(b, unconsumed)
+		}
+
 		c.client.Burst().SetBusy(in.Filled())
 		c.pings.Store(0)
 		c.refreshGrant()
@@ -144,10 +151,10 @@ func (c *conn) read() {
 		c.flush()
 		c.releaseEncoded()
 		if text, ok := violation.(protocolError); ok {
-			c.server.logViolation(c.tcp, text, b)
+			c.server.logViolation(c, text, b)
 			c.fail(text)
 		} else if failure, ok := violation.(storageError); ok {
-			c.server.gate.Warn("cannot store a message of a durable topic, connection closed",
+			c.listener.gate.Warn("cannot store a message of a durable topic, connection closed",
 				"peer", c.tcp.RemoteAddr(), "error", failure)
 			c.client.UnsubscribeAll()
 			c.client.EndAnswers() // before the worker reconnects, and acknowledges an event whose result is lost
@@ -161,6 +168,12 @@ func (c *conn) read() {
 			c.movePublisher()
 		}
 		c.diskRefused = false
+
+		if frameErr == io.EOF {
+			return
+		} else if frameErr != nil {
+			c.failFraming(frameErr)
+		}
 	}
 }
 
@@ -226,7 +239,7 @@ func (c *conn) sendInfo() {
 	if !c.updates {
 		return
 	}
-	if info := c.server.infoLine(c.id, c.tcp); info != c.info {
+	if info := c.server.infoLine(c.listener, c.id, c.tcp); info != c.info {
 		c.info = info
 		c.out.addUrgent(info)
 	}
@@ -263,7 +276,7 @@ func (c *conn) outputEnded(err error) {
 	defer close(c.written)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		c.client.ReportDisconnect(true)
-		c.server.gate.Warn("closing a client that reads nothing",
+		c.listener.gate.Warn("closing a client that reads nothing",
 			"peer", c.tcp.RemoteAddr(), "client", c.ID(), "name", c.Info().Name, "timeout", c.out.timeout)
 	}
 	c.client.Close()

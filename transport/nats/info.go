@@ -1,7 +1,6 @@
 package nats
 
 import (
-	"cmp"
 	"encoding/json"
 	"net"
 	"net/netip"
@@ -35,31 +34,40 @@ type info struct {
 	LameDuck     bool     `json:"ldm,omitempty"`
 }
 
-func (s *Server) infoLine(client uint64, nc net.Conn) string {
+func (s *Server) infoLine(l *listener, client uint64, nc net.Conn) string {
 	v := s.config.Cluster.View()
-	host, portText, _ := net.SplitHostPort(cmp.Or(s.config.Published, nc.LocalAddr().String()))
+	own := nc.LocalAddr().String()
+	if s.config.Published != "" && !l.isWebSocket() {
+		own = s.config.Published
+	}
+	host, portText, _ := net.SplitHostPort(own)
 	port, _ := strconv.ParseUint(portText, 10, 16)
 	remote, _ := netip.ParseAddrPort(nc.RemoteAddr().String())
 	text, _ := json.Marshal(info{ // cannot fail on these types
 		ID: s.config.Node, Name: s.config.Node, Version: serverVersion, Go: runtime.Version(),
 		Host: host, Port: uint16(port), Proto: 1, Headers: true, MaxPayload: s.config.MaxPayload,
 		ClientID: client, ClientIP: remote.Addr().String(), AuthRequired: s.authRequired(v),
-		TLSRequired: s.config.TLS != nil, Cluster: v.ClusterID, ConnectURLs: s.connectURLs(v),
+		TLSRequired: l.tls != nil, Cluster: v.ClusterID, ConnectURLs: s.connectURLs(l, v),
 		LameDuck: s.draining.Load(),
 	})
 	return "INFO " + string(text) + "\r\n"
 }
 
-// connectURLs returns the addresses that clients may fail over to. It returns none if no other node serves NATS.
-func (s *Server) connectURLs(v *fsm.View) (urls []string) {
+// connectURLs returns the addresses that the clients of l may fail over to. It returns none if no other node has that
+// listener.
+func (s *Server) connectURLs(l *listener, v *fsm.View) (urls []string) {
+	if s.config.HideAddresses || l.isWebSocket() && s.config.WebSocket.HideAddresses {
+		return nil
+	}
+
 	others := false
 	for _, m := range v.Members {
-		others = others || m.ID != s.config.Node && len(m.Addresses[Listener]) > 0
+		others = others || m.ID != s.config.Node && len(m.Addresses[l.name]) > 0
 		if m.ID != s.config.Node || !s.draining.Load() {
-			urls = append(urls, m.Addresses[Listener]...)
+			urls = append(urls, m.Addresses[l.name]...)
 		}
 	}
-	if !others || s.config.HideAddresses {
+	if !others {
 		return nil
 	}
 	slices.Sort(urls)

@@ -28,8 +28,9 @@ const (
 // the writer, unless another one already is. A separate goroutine is started only if the socket would block.
 type output struct {
 	nc       net.Conn
-	direct   pusher // nil if non-blocking writes are impossible
-	uncopied int    // the size from which payloads are written in place
+	direct   pusher   // nil if non-blocking writes are impossible
+	uncopied int      // the size from which payloads are written in place
+	framing  *framing // nil unless the client uses WebSocket
 	client   *native.Client
 	timeout  time.Duration
 	headers  atomic.Bool
@@ -215,6 +216,9 @@ func (o *output) next() net.Buffers {
 			o.encoder = encoders.Get().(*encoder)
 		}
 		v, last := o.encode(o.encoder)
+		if o.framing != nil {
+			v = o.framing.frame(v, last, o.uncopied)
+		}
 		if len(v) > 0 {
 			return v
 		}

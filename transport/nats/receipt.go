@@ -36,13 +36,13 @@ const moveAfter = 10 * time.Second
 // subscriber or a worker stays, because it would lose the events that free the space.
 func (c *conn) movePublisher() {
 	s := c.server
-	if time.Since(c.Info().Since) < moveAfter || !c.client.AwaitsOnlyReplies() || len(s.connectURLs(s.config.Cluster.View())) == 0 {
+	if time.Since(c.Info().Since) < moveAfter || !c.client.AwaitsOnlyReplies() || len(s.connectURLs(c.listener, s.config.Cluster.View())) == 0 {
 		return
 	}
 	if s.config.RoomElsewhere == nil || !s.config.RoomElsewhere(context.Background()) {
 		return
 	}
-	s.gate.Warn("the disk refuses durable events, so a publisher is sent to another node", "peer", c.tcp.RemoteAddr())
+	c.listener.gate.Warn("the disk refuses durable events, so a publisher is sent to another node", "peer", c.tcp.RemoteAddr())
 	c.finish("", s.config.SendTimeout)
 }
 

@@ -2,22 +2,18 @@
 // native implements the subscriptions, the queues and the exchange between nodes.
 //
 // Start reading at [Server.Serve], then conn.go for a connection's lifecycle and execute.go for its operations.
+// websocket.go carries the same protocol over WebSocket.
 package nats
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
-	"fmt"
-	"io"
 	"maps"
 	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -29,7 +25,6 @@ import (
 	"floe/transport/internal/listen"
 	"floe/transport/native"
 	"floe/transport/seldom"
-	"floe/transport/socket"
 	"floe/transport/standing"
 	"floe/transport/typed"
 )
@@ -75,7 +70,10 @@ type Config struct {
 	// MaxPerAddress limits the connections from one non-loopback address. By default there is no such limit.
 	MaxPerAddress int
 	// Published is the HOST:PORT that INFO names as this server's, instead of the address that the client reached.
+	// It does not apply to WebSocket.
 	Published string
+	// WebSocket has the settings of the second listener, which shares all others.
+	WebSocket WebSocketConfig
 	// HideAddresses leaves the addresses of the cluster's nodes out of INFO.
 	HideAddresses bool
 	// Certificates has the CAs that must keep vouching for the certificates of open connections.
@@ -89,13 +87,15 @@ type Config struct {
 type Server struct {
 	config     Config
 	authorizer *auth.Authorizer
-	gate       *socket.Gate
+	plain      *listener
+	webSocket  *listener
 	refusals   chan struct{} // semaphore; see maxRefusals
 	denials    seldom.Lines[string]
 	lastID     atomic.Uint64
 	draining   atomic.Bool
 	stopping   context.Context
 	stop       context.CancelFunc
+	watching   sync.Once // starts the goroutines that serve all connections
 	running    sync.WaitGroup
 
 	mu    sync.Mutex
@@ -112,64 +112,14 @@ func New(config Config) *Server {
 	s := &Server{config: config, refusals: make(chan struct{}, maxRefusals), conns: map[*conn]chan struct{}{}}
 	s.authorizer = &auth.Authorizer{Cluster: config.Cluster, Certificates: config.Certificates, TLS: config.TLS != nil}
 	limit := cmp.Or(config.MaxConnections, DefaultMaxConnections)
-	s.gate = listen.NewGate(limit, cmp.Or(config.MaxPerAddress, limit), config.Log)
-	s.gate.Refuse = s.refuse
+	gate := listen.NewGate(limit, cmp.Or(config.MaxPerAddress, limit), config.Log)
+	s.plain = &listener{name: Listener, gate: gate, tls: config.TLS}
+	s.webSocket = &listener{name: WebSocketListener, gate: gate.Sibling("listener", WebSocketListener), tls: config.WebSocket.TLS}
+	for _, l := range []*listener{s.plain, s.webSocket} {
+		l.gate.Refuse = func(tcp net.Conn) { s.refuse(l, tcp) }
+	}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	return s
-}
-
-// Stats returns the counters of the listener.
-func (s *Server) Stats() socket.GateStats { return s.gate.Stats() }
-
-// Serve accepts clients until Shutdown, which closes the listener.
-func (s *Server) Serve(l net.Listener) error {
-	context.AfterFunc(s.stopping, func() { _ = l.Close() })
-	s.start(s.watchState)
-	s.start(s.watchGroups)
-	s.start(s.watchStanding)
-	return s.gate.Serve(s.stopping.Done(), l.Accept, func(nc net.Conn) {
-		release := func() {
-			_ = nc.Close() // nothing is left to send
-			s.gate.Release(nc)
-		}
-		if s.draining.Load() || !s.start(func() { s.serve(nc); release() }) {
-			release()
-		}
-	})
-}
-
-// refuse tells a client that it is over a connection limit, and closes the connection. It does not block.
-func (s *Server) refuse(tcp net.Conn) {
-	select {
-	case s.refusals <- struct{}{}:
-		release := func() {
-			_ = tcp.Close()
-			<-s.refusals
-		}
-		if !s.start(func() { s.explainRefusal(tcp); release() }) {
-			release()
-		}
-	default: // the client may miss the error, because it gets no TLS handshake and no time to read
-		_ = tcp.SetDeadline(time.Now().Add(linger)) // a new socket has space for both lines
-		_, _ = io.WriteString(tcp, s.infoLine(s.lastID.Add(1), tcp)+errConnections.line())
-		_ = tcp.Close()
-	}
-}
-
-// explainRefusal sends INFO and the error, and gives the client time to read them. It ignores errors.
-func (s *Server) explainRefusal(tcp net.Conn) {
-	defer context.AfterFunc(s.stopping, func() { _ = tcp.Close() })()
-	_ = tcp.SetDeadline(time.Now().Add(linger))
-	_, _ = io.WriteString(tcp, s.infoLine(s.lastID.Add(1), tcp))
-	nc := tcp
-	if s.config.TLS != nil {
-		nc = tls.Server(tcp, s.config.TLS)
-	}
-	_, _ = io.WriteString(nc, errConnections.line())
-	if closer, ok := nc.(interface{ CloseWrite() error }); ok {
-		_ = closer.CloseWrite()
-	}
-	_, _ = io.Copy(io.Discard, nc)
 }
 
 // start runs f in a goroutine that Shutdown waits for. It returns false if Shutdown has already begun.
@@ -183,8 +133,8 @@ func (s *Server) start(f func()) bool {
 	return true
 }
 
-func (s *Server) serve(tcp net.Conn) {
-	c := s.greet(tcp)
+func (s *Server) serve(l *listener, tcp net.Conn) {
+	c := s.greet(l, tcp)
 	if c == nil {
 		return
 	}
@@ -203,34 +153,6 @@ func (s *Server) serve(tcp net.Conn) {
 	s.mu.Unlock()
 }
 
-// greet sends INFO and starts TLS. It returns nil if either fails.
-func (s *Server) greet(tcp net.Conn) *conn {
-	_ = tcp.SetDeadline(time.Now().Add(connectTimeout)) // on a closed connection the write fails too
-	defer tcp.SetDeadline(time.Time{})
-	id := s.lastID.Add(1)
-	info := s.infoLine(id, tcp)
-	if _, err := io.WriteString(tcp, info); err != nil {
-		return nil
-	}
-	nc, state := tcp, tls.ConnectionState{}
-	if s.config.TLS != nil {
-		var err error
-		if nc, state, err = acceptTLS(s.stopping, tcp, s.config.TLS); err != nil {
-			s.logFailedHandshake(tcp, err)
-			return nil
-		}
-	}
-	c := newConn(s, id, tcp, nc, fmt.Sprint("nats-", id))
-	// With TLS, the greeting is repeated after the first PONG, because nats.go trusts no addresses that arrive in plaintext.
-	if s.config.TLS == nil {
-		c.info = info
-	}
-	if len(state.PeerCertificates) > 0 {
-		c.secure = new(state)
-	}
-	return c
-}
-
 func (s *Server) open() map[*conn]chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -239,12 +161,13 @@ func (s *Server) open() map[*conn]chan struct{} {
 
 // watchState tells the open connections about changes of the members.
 func (s *Server) watchState() {
-	var urls []string
+	var plain, webSocket []string
 	for s.stopping.Err() == nil {
 		changed := s.config.Cluster.Changed()
 		v := s.config.Cluster.View()
-		if now := s.connectURLs(v); !slices.Equal(now, urls) {
-			urls = now
+		plainNow, webSocketNow := s.connectURLs(s.plain, v), s.connectURLs(s.webSocket, v)
+		if !slices.Equal(plainNow, plain) || !slices.Equal(webSocketNow, webSocket) {
+			plain, webSocket = plainNow, webSocketNow
 			for c := range s.open() {
 				c.sendInfo()
 			}
@@ -299,34 +222,15 @@ func (s *Server) Shutdown(ctx context.Context) {
 	s.running.Wait()
 }
 
-// noWebSocket is the reason that is logged for input that begins like an HTTP request.
-const noWebSocket = "an HTTP request; floe has no NATS over WebSocket, so connect with nats:// or tls://"
-
-func beginsHTTP(input []byte) bool { return bytes.HasPrefix(input, []byte("GET ")) }
-
-// logFailedHandshake counts a failed TLS handshake as bad input, unless the connection merely ended. A load balancer's
-// health check may end with a reset.
-func (s *Server) logFailedHandshake(tcp net.Conn, err error) {
-	lost := err == io.EOF || errors.As(err, new(syscall.Errno))
-	if lost || s.stopping.Err() != nil {
-		return
-	}
-	if plaintext, ok := errors.AsType[tls.RecordHeaderError](err); ok && beginsHTTP(plaintext.RecordHeader[:]) {
-		s.gate.BadInput(tcp.RemoteAddr(), noWebSocket)
-		return
-	}
-	s.gate.BadInput(tcp.RemoteAddr(), err)
-}
-
 // logViolation logs why a connection is closed. unparsed is the input that the parser rejected, if any.
-func (s *Server) logViolation(nc net.Conn, err protocolError, unparsed []byte) {
+func (s *Server) logViolation(c *conn, err protocolError, unparsed []byte) {
 	switch {
 	case err == errAuthorization:
-		s.logDenied(nc, "no valid token or certificate")
-	case beginsHTTP(unparsed):
-		s.gate.BadInput(nc.RemoteAddr(), noWebSocket)
+		s.logDenied(c.tcp, "no valid token or certificate")
+	case beginsHTTP(unparsed) && !c.listener.isWebSocket():
+		c.listener.gate.BadInput(c.tcp.RemoteAddr(), noWebSocket)
 	default:
-		s.gate.BadInput(nc.RemoteAddr(), err)
+		c.listener.gate.BadInput(c.tcp.RemoteAddr(), err)
 	}
 }
 

@@ -37,17 +37,30 @@ type Gate struct {
 	// Refuse, if set, takes over each connection that is over a limit. It must not block, and must close the connection.
 	Refuse func(net.Conn)
 
+	*limits
+	stats Stats // guarded by mu
+}
+
+// limits holds the connection limits that a gate shares with its siblings.
+type limits struct {
 	mu              sync.Mutex
 	max, perAddress int
+	open            int
 	from            map[netip.Addr]int
-	stats           Stats
 }
 
 // NewGate returns a gate whose log lines carry the given fields.
 func NewGate(max, perAddress int, log hclog.Logger, fields ...any) *Gate {
-	g := &Gate{max: max, perAddress: perAddress, from: map[netip.Addr]int{}}
+	g := &Gate{limits: &limits{max: max, perAddress: perAddress, from: map[netip.Addr]int{}}}
 	g.Logger, g.Fields = log, fields
 	return g
+}
+
+// Sibling returns a gate with its own counters and log fields, whose connections count towards the limits of g.
+func (g *Gate) Sibling(fields ...any) *Gate {
+	sibling := &Gate{limits: g.limits}
+	sibling.Logger, sibling.Fields = g.Logger, fields
+	return sibling
 }
 
 // SetLimits changes the limits for later connections. 0 leaves a limit unchanged.
@@ -104,13 +117,14 @@ func (g *Gate) Admit(c net.Conn) bool {
 func (g *Gate) take(ip netip.Addr) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.stats.Open >= g.max {
+	if g.open >= g.max {
 		return fmt.Errorf("the listener has %d connections", g.max)
 	}
 	if ip.IsValid() && !ip.IsLoopback() && g.from[ip] >= g.perAddress {
 		return fmt.Errorf("the address has %d connections", g.perAddress)
 	}
 	g.from[ip]++
+	g.open++
 	g.stats.Open++
 	g.stats.Accepted++
 	return nil
@@ -121,6 +135,7 @@ func (g *Gate) Release(c net.Conn) {
 	ip := IP(c)
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.open--
 	g.stats.Open--
 	g.from[ip]--
 	if g.from[ip] == 0 {

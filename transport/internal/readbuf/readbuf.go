@@ -45,7 +45,7 @@ type Buffer struct {
 	onIdle  func()
 }
 
-// Read reads once. It returns rest, which must be a suffix of its previous result, followed by the new bytes. Earlier
+// Read reads once. It returns rest, which must be a part of its previous result, followed by the new bytes. Earlier
 // results become invalid, and the caller must drop its references to them.
 func (b *Buffer) Read(r io.Reader, rest []byte) ([]byte, error) {
 	if b.onSpace == nil {

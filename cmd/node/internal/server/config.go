@@ -59,7 +59,8 @@ type Config struct {
 
 // ListenerNames lists the listeners in display order.
 var ListenerNames = []string{
-	"peer", "ice", "ice-ssl", "ice-ws", "ice-wss", "nats", "rmr", "rmr-topics", "rtg", "nbi", "http", "metrics",
+	"peer", "ice", "ice-ssl", "ice-ws", "ice-wss", "nats", "nats-ws",
+	"rmr", "rmr-topics", "rtg", "nbi", "http", "metrics",
 }
 
 // ConfigError reports settings that are invalid or contradict each other.

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"slices"
 	"syscall"
 	"time"
 
 	"floe/cmd/node/internal/metrics"
 	"floe/transport/nats"
+	"floe/transport/socket"
 )
 
 const (
@@ -24,13 +26,15 @@ func (n *Node) makeNATS() error {
 		Node: n.cluster.ID(), Cluster: n.cluster, Native: n.native, Standing: &n.standing, Denied: n.denials.of("nats"),
 		MaxPayload: o.MessageSizeMax, SendTimeout: o.SendTimeout, Log: n.log.Named("nats"), Audit: n.audit,
 		MaxConnections: n.natsLimit(), MaxPerAddress: o.NATS.MaxPerAddress, HideAddresses: o.NATS.Published == "off",
-		RoomElsewhere: n.room.Elsewhere, Converter: n.converter,
+		RoomElsewhere: n.room.Elsewhere, Converter: n.converter, WebSocket: nats.WebSocketConfig{Origins: o.NATS.Origins},
 	}
 	if o.NATS.address() != "" {
 		config.Published = firstOrNone(n.sockets.published[nats.Listener])
+		config.WebSocket.HideAddresses = true // they are as unreachable as the address that the flag replaces
 	}
 	if o.encrypted(nats.Listener) {
-		config.TLS, config.Certificates = n.natsTLS(), n.tls
+		config.TLS, config.Certificates = n.natsTLS(tls.VerifyClientCertIfGiven), n.tls
+		config.WebSocket.TLS = n.natsTLS(tls.NoClientCert)
 	}
 	n.nats = nats.New(config)
 	return nil
@@ -43,9 +47,9 @@ var natsCiphers = []uint16{
 	tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// natsTLS returns the TLS settings of the NATS listener. It also accepts TLS 1.2, because the TLS options of nats.java
+// natsTLS returns the TLS settings of a NATS listener. It also accepts TLS 1.2, because the TLS options of nats.java
 // offer no other version.
-func (n *Node) natsTLS() *tls.Config {
+func (n *Node) natsTLS(certificates tls.ClientAuthType) *tls.Config {
 	forClient := n.tls.Server().GetConfigForClient
 	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		config, err := forClient(hello)
@@ -54,12 +58,26 @@ func (n *Node) natsTLS() *tls.Config {
 		}
 		config.MinVersion = tls.VersionTLS12
 		config.CipherSuites = natsCiphers
+		config.ClientAuth = certificates
 		return config, nil
 	}}
 }
 
+func isNATS(listener string) bool {
+	return listener == nats.Listener || listener == nats.WebSocketListener
+}
+
 func (o *options) encryptedNATS(listener string) bool {
-	return listener == nats.Listener && o.encrypted(listener)
+	return isNATS(listener) && o.encrypted(listener)
+}
+
+// losesOrigins reports whether next keeps the listener for WebSocket, but omits an origin that o lists.
+func (o *options) losesOrigins(next *options) bool {
+	staysOpen := len(o.at[nats.WebSocketListener]) > 0 && len(next.at[nats.WebSocketListener]) > 0
+	if !staysOpen || slices.Contains(next.NATS.Origins, nats.AnyOrigin) {
+		return false
+	}
+	return slices.ContainsFunc(o.NATS.Origins, func(origin string) bool { return !slices.Contains(next.NATS.Origins, origin) })
 }
 
 // awaitSubscriptions fetches the NATS and HTTP subscriptions of the other nodes, so that the first events published here
@@ -77,21 +95,26 @@ func (n *Node) awaitSubscriptions(ctx context.Context) {
 	n.native.Announce(ctx, nodes)
 }
 
-// natsListeners returns the metrics of the NATS listener, if it is on.
-func (n *Node) natsListeners() []metrics.Listener {
-	if len(n.options.at[nats.Listener]) == 0 {
-		return nil
+// natsListeners returns the metrics of the NATS listeners that are on.
+func (n *Node) natsListeners() (all []metrics.Listener) {
+	add := func(name string, s socket.GateStats) {
+		if len(n.options.at[name]) > 0 {
+			all = append(all, metrics.Listener{Name: name, BadInput: s.BadInput, Refused: s.Refused, Connections: s.Open})
+		}
 	}
-	s := n.nats.Stats()
-	return []metrics.Listener{{Name: nats.Listener, BadInput: s.BadInput, Refused: s.Refused, Connections: s.Open}}
+	add(nats.Listener, n.nats.Stats())
+	add(nats.WebSocketListener, n.nats.WebSocketStats())
+	return all
 }
 
-// NATSConfig holds the settings of the NATS listener.
+// NATSConfig holds the settings of the NATS listeners.
 type NATSConfig struct {
 	MaxConnections int
 	MaxPerAddress  int
 	// Published is HOST[:PORT], "off", or empty.
 	Published string
+	// Origins holds results of nats.ParseOrigin.
+	Origins []string
 }
 
 // address returns the HOST[:PORT] that overrides the listener's advertised address, or "".
@@ -112,7 +135,8 @@ func natsConnections(wanted int, descriptors uint64) int {
 func (n *Node) natsLimit() int {
 	wanted := cmp.Or(n.options.NATS.MaxConnections, nats.DefaultMaxConnections)
 	var files syscall.Rlimit // the Go runtime has raised the soft limit to the hard one
-	if len(n.options.at[nats.Listener]) == 0 || syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
+	isOff := len(n.options.at[nats.Listener])+len(n.options.at[nats.WebSocketListener]) == 0
+	if isOff || syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
 		return wanted
 	}
 	limit := natsConnections(wanted, files.Cur)

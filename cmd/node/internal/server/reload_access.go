@@ -55,6 +55,9 @@ func (o *options) narrowedBy(next *options) (changes []string) {
 	if mayRefuseMore(o.RMRAllow, next.RMRAllow) {
 		changes = append(changes, "rmr-allow has changed")
 	}
+	if o.losesOrigins(next) {
+		changes = append(changes, "nats-ws-origins is narrower")
+	}
 	return changes
 }
 
@@ -74,7 +77,7 @@ func (o *options) closedBy(next *options, name string) string {
 		return "the listener " + name + " leaves " + at
 	}
 
-	if slices.Contains([]string{"peer", "http", "nats"}, name) && !o.encrypted(name) && next.encrypted(name) {
+	if slices.Contains([]string{"peer", "http", "nats", "nats-ws"}, name) && !o.encrypted(name) && next.encrypted(name) {
 		return "the listener " + name + " has TLS"
 	}
 	if firstExternal(before) != "" && !o.refusesAnonymous(name) && next.refusesAnonymous(name) {

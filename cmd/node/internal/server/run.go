@@ -252,6 +252,9 @@ func (n *Node) serveListeners(wg *sync.WaitGroup, failed chan<- error) {
 	for _, l := range n.sockets.plain["nats"] {
 		serve(func() error { return n.nats.Serve(n.admit(l, standing.Connection)) })
 	}
+	for _, l := range n.sockets.plain["nats-ws"] {
+		serve(func() error { return n.nats.ServeWebSocket(n.admit(l, standing.Connection)) })
+	}
 	for _, l := range n.sockets.plain["nbi"] {
 		serve(func() error { return n.nbi.Serve(l) })
 	}

@@ -115,7 +115,7 @@ func (s *sockets) checkStaysSecure(o *options) error {
 }
 
 // plainKinds lists the non-Ice listeners.
-var plainKinds = []string{"http", "metrics", "rmr", "rmr-topics", "rtg", "nbi", "nats"}
+var plainKinds = []string{"http", "metrics", "rmr", "rmr-topics", "rtg", "nbi", "nats", "nats-ws"}
 
 // openPlain opens one non-Ice listener.
 func (s *sockets) openPlain(o *options, name, at, host string) error {

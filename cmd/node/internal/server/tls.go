@@ -55,7 +55,15 @@ func (o *options) iceTLSFiles() certs.Files { return o.iceFiles(o.IceService.Com
 // encrypted reports whether a listener uses the node's certificate: it does if there is one, unless --insecure names
 // the listener.
 func (o *options) encrypted(listener string) bool {
-	return o.TLS.Cert != "" && !slices.Contains(o.Insecure, listener)
+	return o.TLS.Cert != "" && !slices.Contains(o.Insecure, insecureName(listener))
+}
+
+// insecureName returns the name by which --insecure refers to a listener. One name covers both listeners for NATS.
+func insecureName(listener string) string {
+	if isNATS(listener) {
+		return "nats"
+	}
+	return listener
 }
 
 // openTLS reads the certificate files, if any are configured.

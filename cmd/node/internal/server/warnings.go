@@ -58,11 +58,14 @@ func (o *options) anonymousAccess(v *fsm.View, name string, from remoteRanges) (
 			return "control of the cluster",
 				"protect it with --tls-cert, --tls-key and --tls-ca, without --insecure=peer"
 		}
-	case "http", "nats":
+	case "http", "nats", "nats-ws":
 		changes := name == "http" && len(from.permitted(v, access.Manage)) > 0
 		if !needsCredentials && (changes || len(from.permitted(v, access.Publish)) > 0) {
-			return map[string]string{"http": "changes", "nats": "events"}[name],
-				"remove --insecure=" + name + ", or run floe token add root --role cluster"
+			what = "changes"
+			if isNATS(name) {
+				what = "events"
+			}
+			return what, "remove --insecure=" + insecureName(name) + ", or run floe token add root --role cluster"
 		}
 	case "ice", "ice-ws", "ice-ssl", "ice-wss":
 		if usesIceTLS(name) && o.requiresCertificate(o.IceService.Communicator, name) {

@@ -18,9 +18,10 @@ import (
 	"floe/cmd/node/internal/server"
 )
 
-const devHelp = `Start a cluster on 127.0.0.1 for development and tests, with Ice, NATS, RMR and
-the web UI. Each node is a process. The first takes the usual ports if they are
-free, and the others take higher ones. Flags after -- are passed to floe start.
+const devHelp = `Start a cluster on 127.0.0.1 for development and tests, with Ice, NATS (also
+over WebSocket), RMR and the web UI. Each node is a process. The first takes the
+usual ports if they are free, and the others take higher ones. Flags after --
+are passed to floe start.
 
 It prints the addresses and process ids, and the commands that add and restart
 a node. A node that is killed stays down, and the others carry on. With --json
@@ -156,15 +157,16 @@ type devSummary struct {
 
 // devNodeSummary describes one node. The address of a listener that is off is empty.
 type devNodeSummary struct {
-	ID   string `json:"id"`
-	PID  int    `json:"pid"`
-	HTTP string `json:"http"`
-	Peer string `json:"peer"`
-	Ice  string `json:"ice"`
-	NATS string `json:"nats"`
-	RMR  string `json:"rmr"`
-	RTG  string `json:"rtg"`
-	Log  string `json:"log"`
+	ID     string `json:"id"`
+	PID    int    `json:"pid"`
+	HTTP   string `json:"http"`
+	Peer   string `json:"peer"`
+	Ice    string `json:"ice"`
+	NATS   string `json:"nats"`
+	NATSWS string `json:"nats_ws"`
+	RMR    string `json:"rmr"`
+	RTG    string `json:"rtg"`
+	Log    string `json:"log"`
 	// Restart is the command line that starts the node again.
 	Restart []string `json:"restart"`
 }
@@ -177,7 +179,7 @@ func printDev(s *command.Session, cluster *devCluster, avoided string) error {
 		addresses = append(addresses, at["http"])
 		summary.Nodes = append(summary.Nodes, devNodeSummary{
 			ID: n.id, PID: n.process.Pid, HTTP: at["http"], Peer: at["peer"], Ice: at["ice"], NATS: at["nats"],
-			RMR: at["rmr"], RTG: at["rtg"], Log: n.logFile(), Restart: n.command(cluster.program),
+			NATSWS: at["nats-ws"], RMR: at["rmr"], RTG: at["rtg"], Log: n.logFile(), Restart: n.command(cluster.program),
 		})
 	}
 	summary.Addr = strings.Join(addresses, ",")

@@ -141,18 +141,20 @@ func devOffsets() []int {
 	return offsets
 }
 
-// portFlags returns the flags that turn NATS on and shift all ports by offset, even those that the user chose.
+// portFlags returns the flags that shift all ports by offset, even those that the user chose. They also turn both NATS
+// listeners on, unless the user has given --nats or --listeners.
 func (p *devPlanner) portFlags(offset int) []string {
 	var own []string
 	if offset > 0 {
 		own = append(own, "--port-offset", strconv.Itoa(offset))
 	}
+	choseNATS := p.flags.Changed("nats") || p.flags.Changed("listeners")
 	for _, name := range server.ListenerNames {
 		switch f := p.flags.Lookup(name); {
 		case f.Changed && shiftPorts(f.Value.String(), offset) != f.Value.String():
 			own = append(own, "--"+name, shiftPorts(f.Value.String(), offset))
-		case name == "nats" && !f.Changed && !p.flags.Changed("listeners"):
-			own = append(own, "--nats", shiftPorts(usualPorts[name], offset))
+		case (name == "nats" || name == "nats-ws") && !f.Changed && !choseNATS:
+			own = append(own, "--"+name, shiftPorts(usualPorts[name], offset))
 		}
 	}
 	return own

@@ -91,7 +91,7 @@ func ConfigOf(flags *pflag.FlagSet) server.Config {
 }
 
 // usualPorts has the addresses of listeners that are off by default, for when --listeners names them.
-var usualPorts = map[string]string{"nats": ":4222", "nbi": ":3800"}
+var usualPorts = map[string]string{"nats": ":4222", "nats-ws": ":4223", "nbi": ":3800"}
 
 // newListenerNames accepts a comma-separated list of listener names.
 func newListenerNames() *flagvalue.Checked {
@@ -108,7 +108,7 @@ func nodeSettings(c *server.Config) []setting {
 			help: "give nodes and clients `HOST` (IP or DNS name) instead of the bind address"},
 		{name: "listeners", to: &c.Listeners, value: flagvalue.AddingUp(newListenerNames(), ","),
 			help: "open only the listeners `NAMES`, such as peer,http,nats; " +
-				"nats and nbi then default to their usual ports"},
+				"nats, nats-ws and nbi then default to their usual ports"},
 		{name: "port-offset", value: flagvalue.Number(0, 0, maxPortOffset),
 			help: "add this to all default ports, such as 100 for a second node on one address"},
 		{name: "http", value: flagvalue.Listener(flagvalue.DefaultHTTPPort),
@@ -127,7 +127,7 @@ func nodeSettings(c *server.Config) []setting {
 				"and as a web page's host at --ice-ws and --ice-wss; * for any"},
 		{name: "insecure", to: &c.Insecure, value: flagvalue.AddingUp(flagvalue.Insecure(), ","), bare: flagvalue.InsecureByDefault,
 			help: "allow peer, http or both (without a value) to listen beyond loopback without TLS; " +
-				"nats keeps --nats in plaintext"},
+				"nats keeps --nats and --nats-ws in plaintext"},
 		{name: "log-level", to: &c.LogLevel, value: flagvalue.Choice("info", "trace", "debug", "info", "warn", "error"),
 			help: "lowest level to log"},
 		{name: "log-format", to: &c.LogFormat, value: flagvalue.Choice("text", "text", "json"), help: "format of the log"},
@@ -135,7 +135,7 @@ func nodeSettings(c *server.Config) []setting {
 			help: "time limit of a graceful shutdown"},
 		{name: "tls-cert", to: &c.TLS.Cert, value: flagvalue.Text(""),
 			help: "read the node's certificate, with its cluster and id, from `FILE`; turns on TLS for --peer, " +
-				"--http and --nats"},
+				"--http, --nats and --nats-ws"},
 		{name: "tls-key", to: &c.TLS.Key, value: flagvalue.Text(""), help: "read the private key of --tls-cert from `FILE`"},
 		{name: "tls-ca", to: &c.TLS.CA, value: flagvalue.Text(""), help: "read the cluster's CA certificates from `FILE`"},
 		{name: "clusters-ca", to: &c.TLS.Clusters, value: flagvalue.Text(""),

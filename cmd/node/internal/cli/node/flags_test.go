@@ -92,7 +92,7 @@ func TestPlainTextDescribesAllowedRanges(t *testing.T) {
 }
 
 func TestStartHasAllDocumentedFlags(t *testing.T) {
-	const all = `data id bind advertise peer ice ice-ssl ice-ws ice-wss nats rmr rmr-topics rtg nbi http ice-published rmr-published
+	const all = `data id bind advertise peer ice ice-ssl ice-ws ice-wss nats nats-ws nats-ws-origins rmr rmr-topics rtg nbi http ice-published rmr-published
 		rtg-published nats-published nats-max-connections nats-max-per-address max-connections max-per-address
 		nbi-config allow-from insecure non-voter join join-token join-token-file bootstrap-expect flush-interval discard-interval send-timeout queue-events
 		queue-memory spool-dir spool-bytes spool-sync queue-bytes queue-policy message-size-max timing disk-stall snapshot-threshold snapshot-interval auto-remove auto-remove-min
