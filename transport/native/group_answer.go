@@ -18,6 +18,27 @@ import (
 // the subject permits the answer.
 const answerPrefix = "$FLOE.ACK."
 
+// jetStreamPrefix precedes such a subject for clients, because nats.java sends no answer to any other. Nodes exchange the
+// subject without it, which is all that those up to v0.15.0 parse. The result has six tokens; from eight on, libraries read
+// it as JetStream's metadata.
+const jetStreamPrefix = "$JS.ACK."
+
+// AppendClientReply appends a reply subject in the form that clients get.
+func AppendClientReply(dst, reply []byte) []byte {
+	if bytes.HasPrefix(reply, []byte(answerPrefix)) {
+		dst = append(dst, jetStreamPrefix...)
+	}
+	return append(dst, reply...)
+}
+
+// NodeReply reverses [AppendClientReply]. A worker may pass its event's reply subject on, to a client at any node.
+func NodeReply(reply []byte) []byte {
+	if bytes.HasPrefix(reply, []byte(jetStreamPrefix+answerPrefix)) {
+		return reply[len(jetStreamPrefix):]
+	}
+	return reply
+}
+
 // These hop counts mark the bundles of durable queue groups, which are never forwarded. They need cluster version 10.
 const (
 	hopsEvent  = 0xff // each message is for one local member of the group
@@ -57,8 +78,9 @@ func appendAnswerSubject(dst []byte, t token, origin string) []byte {
 	return append(append(dst, '.'), origin...)
 }
 
+// parseAnswerSubject accepts the form of clients and that of nodes.
 func parseAnswerSubject(name []byte) (t token, origin []byte, ok bool) {
-	rest, ok := bytes.CutPrefix(name, []byte(answerPrefix))
+	rest, ok := bytes.CutPrefix(NodeReply(name), []byte(answerPrefix))
 	if !ok || len(rest) <= len(t)+1 || rest[len(t)] != '.' {
 		return t, nil, false
 	}

@@ -280,6 +280,8 @@ func TestOnlyAWellFormedSubjectIsAnAnswer(t *testing.T) {
 	for name, want := range map[string]bool{
 		answerPrefix + digits + ".6": true, answerPrefix + digits + ".": false, answerPrefix + digits + "0.6": false,
 		answerPrefix + "x": false, digits + ".6": false,
+		jetStreamPrefix + answerPrefix + digits + ".6": true, jetStreamPrefix + digits + ".6": false,
+		jetStreamPrefix + jetStreamPrefix + answerPrefix + digits + ".6": false,
 	} {
 		if got := IsAnswer([]byte(name)); got != want {
 			t.Errorf("IsAnswer(%q) = %t", name, got)

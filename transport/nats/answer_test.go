@@ -28,6 +28,61 @@ func TestAnswerToAGroupsEventNeedsNoGrantAndReachesNoClient(t *testing.T) {
 	})
 }
 
+// nats.java answers only to a subject that begins with $JS.ACK., and reads eight tokens or more as JetStream's metadata.
+func TestWorkerGetsAReplySubjectThatJavaAnswers(t *testing.T) {
+	for _, subject := range []string{"orders", "$FLOE.JSON.orders"} {
+		memnet.Run(t, subject, func(t *testing.T) {
+			n := startDurable(t, 1<<20)
+			n.declare(fsm.Policy{Pattern: "orders", Durable: true})
+			n.loadSlice()
+			shop, worker := n.as("shop", "orders", ""), n.as("worker", "", "orders")
+			worker.talk("SUB _INBOX.w.* 2|SUB "+subject+" w 1|PING|", "PONG|")
+			shop.talk(withHeader("HPUB orders", rawHeader, setEncoded)+"PING|", "PONG|")
+
+			nextReply := func() string {
+				control, _, _ := worker.headed()
+				reply := control[3]
+				if !strings.HasPrefix(reply, "$JS.ACK.") || len(strings.Split(reply, ".")) >= 8 {
+					t.Errorf("the reply subject is %s", reply)
+				}
+				return reply
+			}
+			worker.talk("PUB "+nextReply()+` 23|-NAK {"delay": 1000000}|`, "")
+			worker.talk("PUB "+nextReply()+" _INBOX.w.1 4|+ACK|", "MSG _INBOX.w.1 2 0||")
+			if _, acknowledged := n.counts("orders"); acknowledged != 1 {
+				t.Errorf("%d events are acknowledged, want 1", acknowledged)
+			}
+		})
+	}
+}
+
+func TestForwardedReplySubjectKeepsItsFormAndAcknowledges(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := startDurable(t, 1<<20)
+		n.declare(fsm.Policy{Pattern: "orders", Durable: true})
+		// The worker's grant has the form of nodes, which is the one that travels.
+		shop, worker, helper := n.as("shop", "orders", ""), n.as("worker", "help $FLOE.ACK.>", "orders"), n.as("helper", "", "help")
+		helper.talk("SUB help 1|PING|", "PONG|")
+		worker.talk("SUB orders w 1|PING|", "PONG|")
+		shop.talk("PUB orders 1|x|PING|", "PONG|")
+
+		control, _, _ := worker.headed()
+		reply := control[3]
+		worker.talk("PUB help "+reply+" 0||PING|", "PONG|")
+		helper.talk("", "MSG help 1 "+reply+" 0||")
+		helper.talk("PUB "+reply+" 0||PING|", "PONG|")
+		if _, acknowledged := n.counts("orders"); acknowledged != 1 {
+			t.Errorf("%d events are acknowledged, want 1", acknowledged)
+		}
+	})
+}
+
+func TestOtherReplySubjectsOfJetStreamStayAsTheyAre(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		start(t, 0).connect("").talk("SUB a 1|PUB a $JS.ACK.s.c.1 0||", "MSG a 1 $JS.ACK.s.c.1 0||")
+	})
+}
+
 // startPipeline returns a node with the durable topics "in" and "out", and a worker that has received an event of "in". ack
 // is its acknowledgement.
 func startPipeline(t *testing.T) (n *durableNode, worker *client, ack string) {

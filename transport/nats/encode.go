@@ -99,7 +99,7 @@ func appendControl(b, subject []byte, id string, reply []byte, header, size int)
 	b = append(append(b, "MSG "...), subject...)
 	b = append(append(b, ' '), id...)
 	if len(reply) > 0 {
-		b = append(append(b, ' '), reply...)
+		b = native.AppendClientReply(append(b, ' '), reply)
 	}
 	if header > 0 {
 		b = strconv.AppendInt(append(b, ' '), int64(header), 10)

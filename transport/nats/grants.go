@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"floe/topics/access"
+	"floe/transport/native"
 )
 
 // checkPublish applies the client's role and grant to a PUB or HPUB, and returns the subjects under which the message
@@ -33,7 +34,7 @@ func (c *conn) checkReply(reply []byte) (replyTo []byte, ok bool) {
 		c.reply(explainedViolation("Publish with Reply of", string(reply), errJSONReply))
 		return nil, false
 	}
-	replyTo, err := c.client.ReplySubject(reply)
+	replyTo, err := c.client.ReplySubject(native.NodeReply(reply))
 	if err != nil {
 		c.deny(err, violation("Publish with Reply of", string(reply)))
 		return nil, false
