@@ -23,6 +23,8 @@ type Client struct {
 	queue  *queue
 	guard  atomic.Pointer[guard] // nil until a grant limits the client
 	jobs   jobs
+	// library is nil unless the client cannot parse some header blocks.
+	library atomic.Pointer[Library]
 	// readOnly is changed under native.mu; see SetReadOnly.
 	readOnly atomic.Bool
 	// toldOfLosses is set, before the first subscription, if the client's protocol can report gaps.

@@ -56,6 +56,7 @@ func startDurable(t *testing.T, spoolBytes int64) *durableNode {
 	record := func(string, delivery.Recipient, time.Time, proto.Event) []byte { return []byte("{}\n") }
 	n.hub = delivery.New(delivery.Config{Cluster: n, Opener: n, Budget: budget, Record: record})
 	n.native = native.New(native.Config{Node: "n1", Cluster: n, Hub: n.hub})
+	n.hub.Tap(n.native)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { n.hub.Run(ctx) })

@@ -26,6 +26,7 @@ type encoder struct {
 	pieces  net.Buffers // slices of buf, interleaved with uncopied payloads
 	cut     int         // length of the prefix of buf that is already in pieces
 	scratch net.Buffers // a copy of pieces, because writing modifies its argument
+	escaped []byte      // the latest header block that was rewritten for a client's library
 
 	jsonEncoding
 }
@@ -47,12 +48,12 @@ func (e *encoder) finish() net.Buffers {
 
 // messages encodes the deliveries in e.taken until the buffer holds writeBytes.
 func (e *encoder) messages(o *output) {
-	headers := o.headers.Load()
+	headers, library := o.headers.Load(), o.client.Library()
 	for ; e.next < len(e.taken); e.next++ {
 		if d := &e.taken[e.next]; d.JSON {
 			e.jsonMessages(o, d)
 		} else {
-			e.rawMessages(d, headers, o.uncopied)
+			e.rawMessages(d, headers, library, o.uncopied)
 		}
 		if len(e.buf) >= writeBytes {
 			return
@@ -60,8 +61,9 @@ func (e *encoder) messages(o *output) {
 	}
 }
 
-// rawMessages encodes messages as they were published, until d has none left or the buffer holds writeBytes.
-func (e *encoder) rawMessages(d *native.Delivery, headers bool, uncopied int) {
+// rawMessages encodes messages as they were published, until d has none left or the buffer holds writeBytes. library
+// may be nil.
+func (e *encoder) rawMessages(d *native.Delivery, headers bool, library *native.Library, uncopied int) {
 	b := e.buf
 	var m native.Msg
 	var line []byte // the last control line; reused while the sizes stay the same
@@ -71,7 +73,12 @@ func (e *encoder) rawMessages(d *native.Delivery, headers bool, uncopied int) {
 			m.Data = m.Data[m.Header:]
 			m.Header = 0
 		}
-		if len(m.Data) == size && m.Header == header && len(m.Reply) == 0 {
+		if m.Header > 0 && library != nil {
+			block := library.Readable(m.Data[:m.Header], &e.escaped)
+			m.Data = m.Data[m.Header:]
+			b = appendControl(b, d.Subject, d.ID, m.Reply, len(block), len(block)+len(m.Data))
+			b = append(b, block...)
+		} else if len(m.Data) == size && m.Header == header && len(m.Reply) == 0 {
 			b = append(b, line...)
 		} else {
 			start := len(b)

@@ -27,7 +27,7 @@ type options struct {
 	Version      label  `json:"version"`
 }
 
-// label is a field of CONNECT that is only displayed. A value that is not a string is ignored.
+// label is a field of CONNECT that describes the client. A value that is not a string is ignored.
 type label string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -104,6 +104,7 @@ func (c *conn) connect(text []byte) error {
 	}
 	c.connected, c.client.NoEcho = true, !o.Echo
 	c.introduce(o)
+	c.client.SetLibrary(string(o.Lang))
 	c.out.headers.Store(o.Headers)
 	return nil
 }

@@ -46,20 +46,30 @@ func (e *encoder) jsonMessage(o *output, d *native.Delivery, m *native.Msg) {
 		o.toJSON.Report(err)
 	}
 
-	e.header = e.header[:0]
-	if o.headers.Load() { // a second CONNECT can turn them off
-		e.header = call.AppendJSONHeader(e.header, err)
-	}
-	size := len(e.header) + len(e.json)
+	header := e.jsonHeader(o, &call, err)
+	size := len(header) + len(e.json)
 	if e.large != nil {
 		size += e.large.Len()
 	}
 
-	e.buf = appendControl(e.buf, e.subject, d.ID, m.Reply, len(e.header), size)
-	e.buf = append(append(e.buf, e.header...), e.json...)
+	e.buf = appendControl(e.buf, e.subject, d.ID, m.Reply, len(header), size)
+	e.buf = append(append(e.buf, header...), e.json...)
 	if e.large == nil {
 		e.buf = append(e.buf, "\r\n"...)
 	}
+}
+
+// jsonHeader returns the header block of a converted message. failure is nil unless the JSON is missing.
+func (e *encoder) jsonHeader(o *output, call *native.Call, failure error) []byte {
+	if !o.headers.Load() { // a second CONNECT can turn them off
+		return nil
+	}
+
+	e.header = call.AppendJSONHeader(e.header[:0], failure)
+	if library := o.client.Library(); library != nil {
+		return library.Readable(e.header, &e.escaped)
+	}
+	return e.header
 }
 
 func (e *encoder) continueLarge() {
