@@ -3,6 +3,7 @@ package http
 import (
 	"context"
 	"crypto/tls"
+	"net"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -210,6 +211,9 @@ type Config struct {
 	RefuseReserved bool
 	// Hosts lists the host names, besides localhost, that an unauthenticated listener accepts over loopback. "*" allows all.
 	Hosts []string
+	// MayScrape reports whether the metrics listener, at the local address, serves /metrics to a client. The health checks
+	// answer any client. If it is nil, so does /metrics.
+	MayScrape func(local, client net.Addr) bool
 	// EventSizeMax is the size in bytes of the largest event that Events accepts, or 0 if unknown. It lets the server
 	// reject larger requests early.
 	EventSizeMax int

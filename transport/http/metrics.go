@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"slices"
 
@@ -64,7 +65,7 @@ func isOnMetricsListener(r *http.Request) bool { return r.Context().Value(metric
 var noPermissions = new(access.Permissions)
 
 // scraperPermissions returns the permissions that decide which topics a scrape names. Anyone can reach the API listener,
-// so a scraper needs the role read there. The metrics listener admits only the addresses that the operator has listed,
+// so a scraper needs the role read there. The metrics listener serves only the scrapers that the operator has listed,
 // which count as clients without credentials unless they present valid ones.
 func (rt *router) scraperPermissions(r *http.Request) *access.Permissions {
 	if !rt.knowsTokens() {
@@ -78,6 +79,25 @@ func (rt *router) scraperPermissions(r *http.Request) *access.Permissions {
 		return rt.access.Anonymous(nil, d.Client.Addr).Current().Permissions
 	}
 	return noPermissions
+}
+
+// onlyListed refuses a scrape of the metrics listener unless mayScrape, which may be nil, admits its address.
+func (rt *router) onlyListed(mayScrape func(local, client net.Addr) bool, next http.Handler) http.Handler {
+	if mayScrape == nil {
+		return next
+	}
+
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+		client, _ := netip.ParseAddrPort(r.RemoteAddr) // an invalid address is in no list
+		if isOnMetricsListener(r) && !mayScrape(local, net.TCPAddrFromAddrPort(client)) {
+			w.Header().Set("Connection", "close")
+			rt.fail(w, r, errorf(api.Forbidden, "%s may not read the metrics: list it in --allow-from, "+
+				"as in metrics=CIDR, or in the Helm chart's value metricsFrom", client.Addr().Unmap()))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // checkScraper refuses a scrape of the API listener whose token is invalid, because the scraper would not notice that

@@ -72,7 +72,7 @@ func New(config Config) *Server {
 	s := newServices(config, rt.replica, &streamer{access: rt.access, stopping: stopping}, log)
 	s.members.noJoinList = config.NoJoinList
 	metrics := newMetrics(config.Collectors, rt.scraperPermissions, rt.failures, log)
-	rt.endpoints = endpointTable(s, rt.checkScraper(metrics))
+	rt.endpoints = endpointTable(s, rt.onlyListed(config.MayScrape, rt.checkScraper(metrics)))
 
 	apiHandler := rt.knownHosts(rt.apiHandler(), func() bool { return config.Cluster.View().HasRights() })
 	healthHandler := rt.knownHosts(rt.healthHandler(), func() bool { return false })

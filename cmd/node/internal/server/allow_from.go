@@ -40,10 +40,20 @@ func (o *options) needsAllowList(name string) bool {
 
 // restrict applies --allow-from to l, a socket of the listener with that name. label names it in metrics.
 func (s *sockets) restrict(o *options, name, label string, l net.Listener) net.Listener {
+	if name == "metrics" { // its health checks answer any address, so mayScrape applies the list to each request
+		s.gate.register(label)
+		return l
+	}
 	if ranges := o.allowList(name); len(ranges) > 0 || o.needsAllowList(name) {
 		return s.gate.listener(label, ranges, l)
 	}
 	return l
+}
+
+// mayScrape applies --allow-from to a request for /metrics on the metrics listener.
+func (n *Node) mayScrape(local, client net.Addr) bool {
+	ranges := n.options.allowList("metrics")
+	return len(ranges) == 0 || n.gate.admits("metrics", "scrape", ranges, local, client) // without a list, it binds loopback
 }
 
 // admitPeers applies the peer port's own list, if it has one, in addition to also, which may be nil.
@@ -109,8 +119,8 @@ func (g *gate) counts() map[string]uint64 {
 	return maps.Clone(g.refused)
 }
 
-// admits reports whether a client may use a listener, and counts and logs a refusal. what is "connection" or
-// "datagram".
+// admits reports whether a client may use a listener, and counts and logs a refusal. what is "connection",
+// "datagram" or "scrape".
 func (g *gate) admits(listener, what string, ranges []netip.Prefix, at, from net.Addr) bool {
 	ip := ipOf(from)
 	if isAllowed(ip, ranges) {

@@ -135,3 +135,24 @@ func TestWarningNamesOnlyTheRangesThatGrantsLeaveOpen(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestMetricsListenerAppliesItsListToScrapesInsteadOfConnections(t *testing.T) {
+	o := &options{}
+	o.AllowFrom = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
+	o.AllowFromFor = map[string][]netip.Prefix{"metrics": {netip.MustParsePrefix("10.1.0.0/16")}}
+	n := &Node{options: o, gate: newGate(hclog.NewNullLogger())}
+	in := &fakeSocket{from: []string{"192.0.2.1:1"}}
+
+	if _, err := (&sockets{gate: n.gate}).restrict(o, "metrics", "metrics", in).Accept(); err != nil {
+		t.Errorf("the connection of an unlisted address: %v", err)
+	}
+
+	for from, want := range map[string]bool{"10.1.2.3:1": true, "127.0.0.1:1": true, "10.2.0.1:1": false, "192.0.2.1:1": false} {
+		if got := n.mayScrape(in.Addr(), netAddress(from)); got != want {
+			t.Errorf("%s may scrape = %t, want %t", from, got, want)
+		}
+	}
+	if got := n.gate.counts()["metrics"]; got != 2 {
+		t.Errorf("refusals = %d, want 2", got)
+	}
+}

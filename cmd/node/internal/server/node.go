@@ -297,6 +297,7 @@ func (n *Node) makeHTTP() error {
 		PeerAddress:    peerAddress,
 		FindOriginal:   n.findOriginal,
 		Transient:      n.options.transientService(),
+		MayScrape:      n.mayScrape,
 
 		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes, n.denials.counts,
 			unclaimedReplies(n.native.UnclaimedReplies),
