@@ -28,6 +28,7 @@ func Commands() []*command.Spec {
 the reason. Without ID, check every node that --addr lists; this needs no token.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("traffic", false, "only check that it accepts events and messages, which needs no quorum")
+				connectWaitFlag(f)
 			},
 			Example: "floe ready\nfloe ready n1 --traffic",
 			Run:     runReady},
@@ -72,6 +73,7 @@ The removal is refused if the remaining voters would have no quorum.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("force", false, "accept that events stay behind, and wait longer (3s) for the remaining voters")
 				f.Bool("require-handover", false, "fail if the node is down or keeps events, but not if it is no member")
+				connectWaitFlag(f)
 			},
 			Example: "floe remove n3",
 			Run:     runRemove},
@@ -99,6 +101,8 @@ func joinTokenFlag(f *pflag.FlagSet) {
 }
 
 func runReady(ctx context.Context, s *command.Session, c *command.Call) error {
+	waitForConnection(ctx, s, c)
+
 	if len(c.Args) > 0 {
 		if err := s.SelectNode(ctx, "ready", c.Args); err != nil {
 			return err
@@ -206,6 +210,8 @@ func runRemove(ctx context.Context, s *command.Session, c *command.Call) error {
 	if c.Args[0] == "" {
 		return command.Usagef("`remove' needs the id of a node")
 	}
+	waitForConnection(ctx, s, c)
+
 	id, force := c.Args[0], c.Bool("force")
 	if c.Bool("require-handover") {
 		done, err := removeWithHandover(ctx, s, s.Client, id, force)

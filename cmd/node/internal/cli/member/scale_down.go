@@ -21,6 +21,7 @@ at a time, as floe remove --require-handover does. If such a member is down, non
 removed. Unless --current-replicas is above REPLICAS, no node is contacted.`,
 		Flags: func(f *pflag.FlagSet) {
 			f.Int("current-replicas", 1, "the `NUMBER` of replicas before the change")
+			connectWaitFlag(f)
 		},
 		Example: "floe scale-down floe 3 --current-replicas 5", RunBy: "TestScaleDownRemovesOnlySurplusReplicasThatCanHandOver",
 		Run: runScaleDown}
@@ -42,6 +43,7 @@ func runScaleDown(ctx context.Context, s *command.Session, c *command.Call) erro
 		}
 		s.Client.Close()
 		s.Connect()
+		waitForConnection(ctx, s, c)
 	}
 	done, err := scaleDown(ctx, s, s.Client, scaling{name: c.Args[0], current: current, wanted: wanted})
 	return printDone(s, done, err)
