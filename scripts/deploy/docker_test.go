@@ -87,7 +87,7 @@ func try(name string, args ...string) error {
 }
 
 // ourNames matches the names of the containers, volumes and networks that the page and the test create.
-var ourNames = regexp.MustCompile(`^(floe|floe-data|deploy[-_]floe[123].*|floe-soak.*)$`)
+var ourNames = regexp.MustCompile(`^(floe|floe-data|floe-node|deploy[-_]floe[123].*|floe-soak.*)$`)
 
 // ourObjects returns the kind and the name of everything in the engine that matches ourNames, containers first.
 func ourObjects(t *testing.T) (found [][2]string) {
@@ -182,7 +182,7 @@ func startRMRAtContainer(t *testing.T, container string) *rmrStream {
 func testOneContainer(t *testing.T, tree string) {
 	start := func(topics int) {
 		m := openManual(t, "compose.md", "One node", tree)
-		m.run("docker run")
+		m.run("docker network create", "docker run")
 		s := httpNodes{"127.0.0.1:7480"}.await(t)
 		if s.Topics != topics {
 			t.Errorf("the container has %d topics, want %d", s.Topics, topics)
@@ -192,6 +192,11 @@ func testOneContainer(t *testing.T, tree string) {
 	start(0)
 	run(t, "docker", "exec", "floe", "floe", "create", "A")
 	address, gateway := containerAddresses(t, "floe")
+	ready := []string{imageName, "ready", "--addr", address + ":7480"}
+	run(t, "docker", append([]string{"run", "--rm", "--network", "floe-node"}, ready...)...)
+	err := try("docker", append([]string{"run", "--rm"}, ready...)...)
+	wantText(t, "the error of a container on the default network", fmt.Sprint(err), "can't reach floe")
+
 	ice := startIceStream(t, iceClients{topic: "A", subscriberHost: gateway, endpoints: "tcp -p 10000 -h " + address})
 	rmr := startRMRAtContainer(t, "floe")
 	ice.check(t, "start", 0)
