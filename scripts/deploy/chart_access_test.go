@@ -18,7 +18,7 @@ const (
 func TestChartWithTLSServesIceAndRMROnlyToNamedRanges(t *testing.T) {
 	t.Parallel()
 	allPorts := []string{"api", "ice", "rmrdata", "rmrroute", "rmrtopics"}
-	closed := []string{"--allow-from=metrics=" + privateRanges, "--ice=off", "--rmr=off", "--rtg=off", "--rmr-topics=off"}
+	closed := []string{"--ice=off", "--rmr=off", "--rtg=off", "--rmr-topics=off", "--allow-from=metrics=127.0.0.1/32"}
 
 	for _, test := range []struct {
 		values      string
@@ -47,7 +47,7 @@ func TestChartWithTLSServesIceAndRMROnlyToNamedRanges(t *testing.T) {
 			t.Errorf("%s: ports of the Service (-want +got):\n%s", test.values, diff)
 		}
 
-		notes, err := helm(t, "install", "floe", chart, "--dry-run=client", "--set", test.values)
+		notes, err := helm(t, "install", "floe", chart, "--dry-run=client", noPolicy, "--set", test.values)
 		must(t, err)
 		if got, want := strings.Contains(notes, "Ice clients:"), slices.Contains(test.ports, "ice"); got != want {
 			t.Errorf("%s: the notes give an address for Ice = %t, want %t", test.values, got, want)
@@ -68,6 +68,41 @@ func TestChartWithTLSRefusesEarlierDefaultsAndRMRWithoutNamedRanges(t *testing.T
 		_, err := helm(t, "template", "floe", chart, "--set", withTLS+","+values)
 		for _, want := range waysOn {
 			wantText(t, "the error for "+values, fmt.Sprint(err), want)
+		}
+	}
+}
+
+func TestChartWithTLSServesMetricsOnlyToNamedRanges(t *testing.T) {
+	t.Parallel()
+	const wayOn = "--set 'metricsFrom={CIDR,...}'"
+
+	for _, test := range []struct {
+		values string
+		lists  []string // nil if the chart must refuse
+	}{
+		{values: "replicas=3"},
+		{values: "metricsFrom=null,extraArgs=null"},
+		{values: "extraArgs={--allow-from=ice-ssl=10.1.0.0/16,--metrics=:7481}"},
+		{values: "metricsFrom={10.1.0.0/16,fd00::/8}", lists: []string{"metrics=10.1.0.0/16,fd00::/8"}},
+		{values: "allowFrom={10.2.0.0/16}", lists: []string{"10.2.0.0/16"}},
+		{values: "allowFrom={10.2.0.0/16},metricsFrom={10.1.0.0/16}", lists: []string{"10.2.0.0/16", "metrics=10.1.0.0/16"}},
+		{values: "extraArgs={--allow-from=metrics=10.1.0.0/16}", lists: []string{"metrics=127.0.0.1/32", "metrics=10.1.0.0/16"}},
+		{values: "extraArgs={--allow-from,metrics=10.1.0.0/16}", lists: []string{"metrics=127.0.0.1/32"}},
+	} {
+		flags := []string{"--set", withTLS + ",serviceMonitor.enabled=true," + test.values}
+		if test.lists == nil {
+			wantText(t, "the error for "+test.values, refusal(t, flags...), wayOn)
+			continue
+		}
+
+		var lists []string
+		for _, arg := range renderOnly(t, flags...)["StatefulSet/floe"].Spec.Template.Spec.Containers[0].Args {
+			if list, ok := strings.CutPrefix(arg, "--allow-from="); ok {
+				lists = append(lists, list)
+			}
+		}
+		if diff := cmp.Diff(test.lists, lists); diff != "" {
+			t.Errorf("%s: the lists of --allow-from (-want +got):\n%s", test.values, diff)
 		}
 	}
 }

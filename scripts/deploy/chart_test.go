@@ -16,7 +16,9 @@ var everyOption = []string{"-f", chart + "/values-ric.yaml", "--set", "ric.confi
 
 func TestChartLints(t *testing.T) {
 	t.Parallel()
-	for _, flags := range [][]string{nil, {"-f", chart + "/values-ric.yaml"}, everyOption} {
+	for _, flags := range [][]string{
+		{"--set", "clientNamespaces={apps}"}, {"-f", chart + "/values-ric.yaml", noPolicy}, everyOption,
+	} {
 		_, err := helm(t, append([]string{"lint", "--strict", chart}, flags...)...)
 		must(t, err)
 	}
@@ -36,7 +38,7 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"recover=other-0": "must name a pod", "ric.standby=true": "requires ric.enabled",
 	} {
 		upgrade := fmt.Sprint("--is-upgrade=", strings.HasSuffix(value, "=floe-0"))
-		_, err := helm(t, "template", "floe", chart, upgrade, "--set", value)
+		_, err := helm(t, "template", "floe", chart, noPolicy, upgrade, "--set", value)
 		// The first line of the error is the command, which has the value's name.
 		if _, stderr, _ := strings.Cut(fmt.Sprint(err), "\n"); !strings.Contains(stderr, want) {
 			t.Errorf("%s: got %v, want an error with %q", value, err, want)
@@ -150,7 +152,7 @@ func TestChartKeepsJobsOutOfServicesAndTheBudget(t *testing.T) {
 
 func TestChartInStandbyTakesNoNameOfRtmgr(t *testing.T) {
 	t.Parallel()
-	text, err := helm(t, "template", chart, "-f", chart+"/values-ric.yaml", "--set", "ric.config=x,ric.standby=true,ric.knownOnly=true")
+	text, err := helm(t, "template", chart, noPolicy, "-f", chart+"/values-ric.yaml", "--set", "ric.config=x,ric.standby=true,ric.knownOnly=true")
 	must(t, err)
 	for part, want := range map[string]int{
 		"- --rtg-standby\n": 1, "- --rtg-known-only\n": 1, "service-ricplt-rtmgr": 0, "configmap-ricplt-rtmgr-rtmgrcfg-standby": 2,
@@ -202,7 +204,7 @@ func TestChartRecoversWithAllSurvivorsAndPreviewsWithoutConsent(t *testing.T) {
 
 func TestChartPassesSchedulingValuesToThePodsThatTheyConcern(t *testing.T) {
 	t.Parallel()
-	text, err := helm(t, "template", "floe", chart, "--set", "recover=floe-1,priorityClassName=urgent,"+
+	text, err := helm(t, "template", "floe", chart, noPolicy, "--set", "recover=floe-1,priorityClassName=urgent,"+
 		"affinity.nodeAffinity.a=everyPod,affinity.podAntiAffinity.a=onlyNodes,"+
 		"topologySpreadConstraints[0].maxSkew=1,topologySpreadConstraints[1].labelSelector.matchLabels.a=b")
 	must(t, err)
@@ -254,7 +256,7 @@ func TestChartLeavesTheUserToThePlatformOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	const pods = 3 // the nodes, the hook and the restore
 	for value, want := range map[string]int{"null": pods, "false": pods, "true": 0} {
-		text, err := helm(t, "template", "floe", chart, "--set", "restore=floe-1,platformUser="+value)
+		text, err := helm(t, "template", "floe", chart, noPolicy, "--set", "restore=floe-1,platformUser="+value)
 		must(t, err)
 		for field, want := range map[string]int{"runAsUser:": want, "runAsGroup:": want, "fsGroup:": want, "runAsNonRoot: true": pods} {
 			if got := strings.Count(text, field); got != want {

@@ -63,7 +63,7 @@ func useKubernetes(t *testing.T, addresses network) *kubernetes {
 	}
 	isolated := inIsolation(t, func() {
 		for _, name := range strings.Fields(`containerd ctr runc iptables conntrack etcd coredns kubeadm kubelet
-			kube-apiserver kube-controller-manager kube-scheduler kube-proxy`) {
+			kube-apiserver kube-controller-manager kube-scheduler kube-proxy kube-router ipset`) {
 			needs.Tool(t, name)
 		}
 		prepareKubernetesFiles(t)
@@ -171,6 +171,26 @@ func (k *kubernetes) startServices(t *testing.T, dir string) {
 	cache 30
 }
 `, k.network.dns, k.kubeconfig, isolationIP)))
+}
+
+// enforcePolicies makes the network of a local cluster enforce NetworkPolicies, which it ignores until then. One
+// controller serves all machines, because they have the same address.
+func (k *kubernetes) enforcePolicies(t *testing.T) {
+	t.Helper()
+	if !k.local {
+		return
+	}
+
+	onIPv6 := k.network == ipv6
+	daemon(t, "kube-router", "--kubeconfig", k.kubeconfig, "--hostname-override", k.first.name,
+		"--run-router=false", "--run-service-proxy=false", "--service-cluster-ip-range", k.network.services,
+		fmt.Sprint("--enable-ipv4=", !onIPv6), fmt.Sprint("--enable-ipv6=", onIPv6))
+
+	tables := "iptables"
+	if onIPv6 {
+		tables = "ip6tables"
+	}
+	eventually(t, func() error { return try(tables, "--wait", "--list-rules", "KUBE-ROUTER-FORWARD") })
 }
 
 // storageClass is the default class. It admits larger claims, but nothing grows.

@@ -64,7 +64,7 @@ func separate(a, b *namespace) {
 		return strings.ReplaceAll(n.get("pods", "{.items[*].status.podIP}"), " ", ",")
 	}
 	for from, to := range map[*namespace]*namespace{a: b, b: a} {
-		rule := []string{"FORWARD", "-s", addresses(from), "-d", addresses(to),
+		rule := []string{"FORWARD", "--table", "mangle", "-s", addresses(from), "-d", addresses(to),
 			"-m", "conntrack", "!", "--ctstate", "DNAT", "-j", "DROP"}
 		run(t, "iptables", append([]string{"--wait", "--insert"}, rule...)...)
 		t.Cleanup(func() { run(t, "iptables", append([]string{"--wait", "--delete"}, rule...)...) })

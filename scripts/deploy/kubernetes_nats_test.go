@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -48,11 +49,17 @@ func (d podDialer) Dial(network, address string) (net.Conn, error) {
 	return dialer.Dial(network, net.JoinHostPort(host, port))
 }
 
+// connectNATS uses TLS if the namespace has certificates.
 func (n *namespace) connectNATS() (conn *nats.Conn) {
 	n.t.Helper()
+	options := []nats.Option{nats.SkipHostLookup(), nats.SetCustomDialer(podDialer(n.network.dns)), nats.MaxReconnects(-1)}
+	certs := n.dir + "/certs/"
+	if _, err := os.Stat(certs); err == nil {
+		options = append(options, nats.RootCAs(certs+"ca.crt"), nats.ClientCert(certs+"floe-4.crt", certs+"floe-4.key"))
+	}
+
 	eventually(n.t, func() (err error) {
-		conn, err = nats.Connect("nats://floe."+n.name+":4222",
-			nats.SkipHostLookup(), nats.SetCustomDialer(podDialer(n.network.dns)), nats.MaxReconnects(-1))
+		conn, err = nats.Connect("nats://floe."+n.name+":4222", options...)
 		return err
 	})
 	n.t.Cleanup(conn.Close)

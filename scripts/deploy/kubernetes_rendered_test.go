@@ -31,7 +31,7 @@ func testRendered(_ *testing.T, n *namespace) {
 
 func renderCommand(replicas int) string {
 	return fmt.Sprint("helm template floe scripts/deploy/helm/floe --kubeconfig /dev/null -n $NAMESPACE ",
-		"--set-string image.repository=$REGISTRY/floe,image.tag=1 --set replicas=", replicas)
+		"--set-string image.repository=$REGISTRY/floe,image.tag=1 --set clientNamespaces[0]=$NAMESPACE,replicas=", replicas)
 }
 
 // sync does what Argo CD does, also for a first install: it runs the pre-upgrade hooks, and then applies the rest.

@@ -15,6 +15,7 @@ func TestKubernetesWithDeadMachines(t *testing.T) {
 	if k == nil {
 		return
 	}
+	k.enforcePolicies(t)
 	n := k.newNamespace(t)
 	machines := map[string]*machine{}
 	for number := 1; number <= 4; number++ {

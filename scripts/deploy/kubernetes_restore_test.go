@@ -33,7 +33,6 @@ func testRestore(_ *testing.T, n *namespace) {
 			page := n.page("Restore into the volumes")
 			if step == "restore into new volumes" {
 				n.refusedRestore("{--take-over}", "{--yes}", "add --take-over", "restoreArgs")
-				n.refusedRestore("--set restore=", "--set image.tag=old --set restore=", "unknown flag")
 			}
 			page.run("export REVISION=", "delete statefulset", "delete pod floe-restore", "kubectl attach")
 			n.ice.forget()

@@ -78,6 +78,7 @@ func (n *namespace) installRtmgr() {
 func (n *namespace) rtmgrPage(heading string) *manual {
 	n.t.Helper()
 	page := n.page(heading)
+	page.exports += "export PODS=" + anyAddress + "\n"
 	edits := strings.NewReplacer("-n ricplt", "-n "+n.name, "install floe", "install floe --set replicas=1,nats=true")
 	for i, command := range page.commands {
 		page.commands[i] = edits.Replace(command)
@@ -104,6 +105,7 @@ func (n *namespace) replaceRtmgr() {
 			rmr.check(t, step)
 		}
 	}
+	n.createTLSSecrets()
 	page := n.rtmgrPage("Replace rtmgr in a RIC")
 	page.run("get configmap", "install floe")
 	check("install in standby")

@@ -17,12 +17,14 @@ func TestKubernetes(t *testing.T) {
 	if k == nil {
 		return
 	}
+	k.enforcePolicies(t)
 	var all sync.WaitGroup // t.Parallel would allow one subtest per CPU, but they mostly wait
 	slots := make(chan struct{}, 3)
 	for name, test := range map[string]func(*testing.T, *namespace){
 		"faults": testFaults, "data": testData, "tls": testTLS, "old-release": testOldRelease, "ric": testRIC,
 		"restore": testRestore, "links": testLinks, "scale": testScale, "revisions": testRevisions,
 		"old-release-tls": testOldReleaseWithTLS, "rendered": testRendered, "wrong-order": testWrongOrder,
+		"closing-ice": testClosingIce,
 	} {
 		all.Go(func() {
 			slots <- struct{}{}
@@ -39,6 +41,7 @@ func TestKubernetesWithIPv6(t *testing.T) {
 	if k == nil {
 		return
 	}
+	k.enforcePolicies(t)
 	n := k.newNamespace(t)
 	n.install("--set ipv6=true")
 	n.awaitVoters(3)
@@ -63,10 +66,18 @@ func (n *namespace) install(flags ...string) {
 // anyAddress covers the pod network of any cluster that the tests run on.
 const anyAddress = "0.0.0.0/0"
 
+// createTLSSecrets follows the section on TLS, but returns its last command, which installs the chart.
+func (n *namespace) createTLSSecrets() (install string) {
+	n.t.Helper()
+	page := n.page("TLS")
+	page.run("cert ca", "cert node", "mv ", "floe-tls", "floe-gossip")
+	return page.take("helm install")
+}
+
 // installWithTLS installs a release whose Ice and RMR ports are closed, and then opens them to the pods.
 func (n *namespace) installWithTLS() {
 	n.t.Helper()
-	n.page("TLS").run("cert ca", "cert node", "mv ", "floe-tls", "floe-gossip", "helm install")
+	n.mustShell(n.createTLSSecrets())
 	if ports := n.get("service/floe", "{.spec.ports[*].name}"); ports != "api" {
 		n.t.Errorf("ports of the Service = %q, want only api", ports)
 	}
@@ -330,62 +341,17 @@ func testTLS(t *testing.T, n *namespace) {
 	})
 }
 
-func (n *namespace) giveJoinTokens(pods ...string) {
-	n.t.Helper()
-	for _, pod := range pods {
-		n.mustShell(strings.ReplaceAll(n.page("Join tokens").take("token join"), "floe-0", pod))
-	}
-}
-
-func testOldRelease(_ *testing.T, n *namespace) {
-	n.copyChart(kubernetesFiles("old/scripts/deploy/"+chart), "old")
-	n.mustShell("helm install floe ./old --set-string image.repository=$REGISTRY/floe,image.tag=old --wait")
+// testClosingIce checks that an upgrade closes the Ice and RMR ports of a release with TLS only if allowFrom says so.
+func testClosingIce(t *testing.T, n *namespace) {
+	install := n.createTLSSecrets()
+	n.mustShell(install + " --set 'allowFrom={" + anyAddress + "}'")
 	n.awaitVoters(3)
-	n.startIce()
-	n.step("cut-off", func(_ *testing.T, n *namespace) {
-		n.cutOff("floe-0")
-		n.wantUpgradeRefused(n.page("Upgrade").take("helm upgrade"), "floe-0")
-		n.reconnect("floe-0")
-		n.awaitVoters(3)
-	})
-	n.step("upgrade", func(t *testing.T, n *namespace) {
-		n.startChanges("floe")
-		n.upgrade("--wait") // the new chart with the old image
-		n.awaitVoters(3)
-		n.page("Upgrade").run("helm upgrade")
-		n.awaitVoters(3)
-		wantText(t, "the image of floe-0", n.get("pod/floe-0", "{.spec.containers[0].image}"), "/floe:2")
-		n.ice.check(t, "upgrade of the chart, then of the image", 0)
-		before := n.pods()
-		n.page("Upgrade").run("helm upgrade")
-		n.wantPods(before)
-		n.ice.check(t, "the same upgrade again", 0)
-	})
-}
 
-// The former chart served Ice to every pod. An upgrade must neither keep that unasked, nor close the port unasked.
-func testOldReleaseWithTLS(t *testing.T, n *namespace) {
-	n.copyChart(kubernetesFiles("old/scripts/deploy/"+chart), "old")
-	page := n.page("TLS")
-	page.run("cert ca", "cert node", "mv ", "floe-tls", "floe-gossip")
-	install := page.take("helm install")
-	n.mustShell(strings.NewReplacer("scripts/deploy/helm/floe", "./old", "image.tag=1", "image.tag=old").Replace(install))
-	n.awaitVoters(3)
-	n.startIce()
-
-	before := n.pods()
-	upgrade := n.page("Upgrade").take("helm upgrade")
 	withOwnValues := strings.Replace(install, "helm install", "helm upgrade", 1)
-	for _, command := range []string{upgrade, withOwnValues} {
-		_, err := n.shell(command)
-		wantText(t, "the error of "+command, fmt.Sprint(err), "--set 'allowFrom={CIDR,...}'")
-	}
+	before := n.pods()
+	_, err := n.shell(withOwnValues)
+	wantText(t, "the error of an upgrade without allowFrom", fmt.Sprint(err), "--set 'allowFrom={CIDR,...}'")
 	n.wantPods(before)
-
-	n.mustShell(upgrade + " --set 'allowFrom={" + anyAddress + "}'")
-	n.awaitVoters(3)
-	wantText(t, "the image of floe-0", n.get("pod/floe-0", "{.spec.containers[0].image}"), "/floe:2")
-	n.ice.check(t, "upgrade with TLS", 0)
 
 	n.mustShell(withOwnValues + " --set-json 'allowFrom=[]'")
 	n.awaitVoters(3)
@@ -393,7 +359,14 @@ func testOldReleaseWithTLS(t *testing.T, n *namespace) {
 	n.mustShell(withOwnValues) // the ports are closed already
 }
 
-// testRIC installs one pod in place of rtmgr, and scales it.
+func (n *namespace) giveJoinTokens(pods ...string) {
+	n.t.Helper()
+	for _, pod := range pods {
+		n.mustShell(strings.ReplaceAll(n.page("Join tokens").take("token join"), "floe-0", pod))
+	}
+}
+
+// testRIC installs one pod with TLS in place of rtmgr, and scales it.
 func testRIC(t *testing.T, n *namespace) {
 	n.replaceRtmgr()
 	var rmr *rmrTraffic
@@ -416,6 +389,7 @@ func testRIC(t *testing.T, n *namespace) {
 		n.ice.check(n.t, step, 0)
 		messages.check(n.t, step)
 	}
+	n.giveJoinTokens("floe-1", "floe-2")
 	n.upgrade("--set replicas=3")
 	survived(n, "1 to 3", 3)
 	n.step("all-pods", func(_ *testing.T, n *namespace) {
@@ -425,6 +399,9 @@ func testRIC(t *testing.T, n *namespace) {
 	n.step("scale", func(_ *testing.T, n *namespace) {
 		before := n.pods()
 		for _, size := range []int{5, 3, 5} { // the last time on the volumes of removed members
+			if size == 5 {
+				n.giveJoinTokens("floe-3", "floe-4")
+			}
 			n.upgrade(fmt.Sprint("--set replicas=", size))
 			survived(n, fmt.Sprint("scaling to ", size), size)
 		}

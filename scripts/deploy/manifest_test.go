@@ -14,7 +14,11 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-const chart = "helm/floe"
+const (
+	chart = "helm/floe"
+	// noPolicy gives the one value that the chart requires.
+	noPolicy = "--set=clientNamespaces={*}"
+)
 
 // object has the fields of Kubernetes objects that the tests check.
 type object struct {
@@ -32,11 +36,32 @@ type object struct {
 			Spec     podSpec
 		}
 
+		PodSelector selector
+		PolicyTypes []string
+		Ingress     []ingressRule
+
 		Endpoints []struct {
 			Port          string
 			Authorization map[string]map[string]string
 		}
 	}
+}
+
+type ingressRule struct {
+	From  []policyPeer
+	Ports []port
+}
+
+type policyPeer struct{ PodSelector, NamespaceSelector *selector }
+
+type selector struct {
+	MatchLabels      map[string]string
+	MatchExpressions []expression
+}
+
+type expression struct {
+	Key, Operator string
+	Values        []string
 }
 
 type metadata struct {
@@ -99,8 +124,14 @@ func helm(t *testing.T, args ...string) (string, error) {
 	return output(exec.Command("../helm", append(args, "--kubeconfig", os.DevNull)...))
 }
 
-// render returns the objects of release floe in namespace ricplt, by KIND/NAME.
+// render is like renderOnly, with noPolicy unless the flags replace it.
 func render(t *testing.T, flags ...string) map[string]object {
+	t.Helper()
+	return renderOnly(t, append([]string{noPolicy}, flags...)...)
+}
+
+// renderOnly returns the objects of release floe in namespace ricplt, by KIND/NAME.
+func renderOnly(t *testing.T, flags ...string) map[string]object {
 	t.Helper()
 	text, err := helm(t, append([]string{"template", "floe", chart, "--namespace", "ricplt"}, flags...)...)
 	must(t, err)

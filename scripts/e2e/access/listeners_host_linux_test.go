@@ -17,8 +17,7 @@ import (
 	"floe/transport/http/client"
 )
 
-// These addresses exist only in the test's network namespace. The outside is not private, because the chart serves
-// metrics to all private ranges.
+// These addresses exist only in the test's network namespace.
 const (
 	nodeIP       = "10.9.0.1"
 	insideRange  = "10.9.1.0/24"

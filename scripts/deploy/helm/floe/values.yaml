@@ -13,10 +13,17 @@ clusterDomain: cluster.local
 # Listen on IPv6 as well as IPv4. Required if the first address of a pod is an IPv6 address.
 ipv6: false
 
-# Who may use the plaintext Ice, NATS, RMR, REST and metrics ports. The upgrade's check and Prometheus need the last.
-# If unset or []: all private ranges. With secrets.tls, those get only the metrics port, and Ice and RMR are closed.
+# The namespaces of the clients and of Prometheus. Required without secrets.tls. A NetworkPolicy admits the release's own
+# namespace to all ports, and these to the Ice, NATS, RMR and metrics ports; with secrets.tls, also to 7400 and 7480.
+# [] admits no other namespace. ["*"] omits the policy, which federation.serviceType requires.
+clientNamespaces:
+
+# The ranges that may use the plaintext Ice, NATS, RMR, REST and metrics ports.
+# If unset or []: all private ranges. With secrets.tls: none, and Ice and RMR are closed.
 # It does not cover --ice-ssl in extraArgs, whose clients need a certificate or --allow-from=ice-ssl=CIDR.
 allowFrom:
+# The ranges that may read the metrics on port 7481, which name the topics. If empty, allowFrom decides.
+metricsFrom: []
 
 # A pod that lost its volume or was removed joins again when it starts.
 rejoin: true
@@ -95,7 +102,7 @@ podAnnotations: {}
 # Leave the pods' user and groups to the platform, as OpenShift requires. Otherwise they are 65532.
 platformUser: false
 
-# Needs the Prometheus Operator.
+# Needs the Prometheus Operator. With secrets.tls, it requires metricsFrom or allowFrom.
 serviceMonitor:
   enabled: false
   interval: 15s

@@ -42,7 +42,7 @@ An upgrade without it must not close open ports unless allowFrom says so.
 {{- if .Values.secrets.tls }}
 {{- $private := include "floe.privateRanges" . }}
 {{- $earlierDefaults := list $private (trimSuffix ",fc00::/7" $private) }}
-{{- $nameClients := "name the ranges of those clients, of Prometheus and of this chart's Jobs with --set 'allowFrom={CIDR,...}'" }}
+{{- $nameClients := "name the ranges of those clients and of Prometheus with --set 'allowFrom={CIDR,...}'" }}
 {{- $choose := print "Either close those ports with --set-json 'allowFrom=[]', or " $nameClients }}
 {{- if has (join "," .Values.allowFrom) $earlierDefaults }}
 {{- fail (print "allowFrom lists all private ranges, so despite secrets.tls every pod could use Ice and RMR without credentials. " $choose) }}
@@ -58,6 +58,23 @@ An upgrade without it must not close open ports unless allowFrom says so.
 {{- fail (printf "with secrets.tls, each of routes and ric.enabled requires allowFrom, because RMR clients have no credentials: %s" $nameClients) }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/*
+Not empty if some address beyond loopback may read /metrics on port 7481. They name the topics, so with TLS the operator
+must name the scrapers.
+*/}}
+{{- define "floe.servesMetrics" -}}
+{{- $inExtraArgs := regexMatch `--allow-from[= ]([^-]|-[a-z])*metrics *=` (join " " .Values.extraArgs) }}
+{{- if or .Values.metricsFrom .Values.allowFrom $inExtraArgs (not .Values.secrets.tls) }}true{{ end }}
+{{- end }}
+
+{{/*
+For the containers of Jobs. A network that enforces policies may refuse a new pod at first. This is a variable because
+older images ignore it.
+*/}}
+{{- define "floe.connectWait" -}}
+- {name: FLOE_CONNECT_WAIT, value: 30s}
 {{- end }}
 
 {{- define "floe.otherPods" -}}

@@ -24,6 +24,7 @@ volumeMounts:
   - {name: tls, mountPath: /secrets/tls, readOnly: true}
 {{- end }}
 env:
+  {{- include "floe.connectWait" . | nindent 2 }}
   {{- with .Values.secrets.adminToken }}
   - name: FLOE_TOKEN
     valueFrom: {secretKeyRef: {name: {{ quote . }}, key: token, optional: true}}

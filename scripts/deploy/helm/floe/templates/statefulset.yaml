@@ -81,11 +81,16 @@ spec:
             {{- if $iceAndRMR }}
             - --allow-from={{ join "," .Values.allowFrom | default (include "floe.privateRanges" .) }}
             {{- else }}
-            - --allow-from=metrics={{ include "floe.privateRanges" . }}
             - --ice=off
             - --rmr=off
             - --rtg=off
             - --rmr-topics=off
+            {{- end }}
+            {{- if .Values.metricsFrom }}
+            - --allow-from=metrics={{ join "," .Values.metricsFrom }}
+            {{- else if not $iceAndRMR }}
+            # The listener needs a list, and loopback is always admitted.
+            - --allow-from=metrics=127.0.0.1/32
             {{- end }}
             - --auto-remove={{ .Values.autoRemove }}
             - --metrics=:7481

@@ -32,9 +32,21 @@ spec:
         {{- $pod := printf "%s-%d" $name . }}
         - name: {{ $pod }}
           {{- include "floe.containerSettings" $ | nindent 10 }}
-          # Port 7481 needs neither a certificate nor a token.
-          args: [ready, "--addr={{ include "floe.podHost" (list $ $pod) }}:7481"]
+          # This needs neither a certificate nor a token. On port 7481, older images answer only the scrapers.
+          args: [ready, "--addr={{ include "floe.podHost" (list $ $pod) }}:7480"]
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+          env:
+            {{- include "floe.connectWait" $ | nindent 12 }}
+          {{- if $.Values.secrets.tls }}
+            - {name: FLOE_TLS_CA, value: /secrets/tls/ca.crt}
+          volumeMounts:
+            - {name: tls, mountPath: /secrets/tls, readOnly: true}
+          {{- end }}
         {{- end }}
+      {{- with $.Values.secrets.tls }}
+      volumes:
+        - name: tls
+          secret: {secretName: {{ quote . }}, defaultMode: 0440, items: [{key: ca.crt, path: ca.crt}]}
+      {{- end }}
 {{- end }}
 {{- end }}

@@ -1,0 +1,87 @@
+package deploy
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// The former chart had no NetworkPolicy. An upgrade must neither keep that unasked, nor cut off clients unasked.
+func testOldRelease(_ *testing.T, n *namespace) {
+	const ownNamespace = ` --set "clientNamespaces={$NAMESPACE}"`
+	n.copyChart(kubernetesFiles("old/scripts/deploy/"+chart), "old")
+	n.mustShell("helm install floe ./old --set-string image.repository=$REGISTRY/floe,image.tag=old --wait")
+	n.awaitVoters(3)
+	n.startIce()
+	n.step("cut-off", func(_ *testing.T, n *namespace) {
+		n.cutOff("floe-0")
+		n.wantUpgradeRefused(n.page("Upgrade").take("helm upgrade")+ownNamespace, "floe-0")
+		n.reconnect("floe-0")
+		n.awaitVoters(3)
+	})
+	n.step("upgrade", func(t *testing.T, n *namespace) {
+		n.startChanges("floe")
+		before := n.pods()
+		// A refused upgrade leaves its values behind only in a failed revision, which --reuse-values skips.
+		_, err := n.shell(n.page("Upgrade").take("helm upgrade"))
+		wantText(t, "the error of an upgrade without the value", fmt.Sprint(err), "--set 'clientNamespaces={"+n.name+"}'")
+
+		n.upgrade("--wait" + ownNamespace) // the new chart with the old image
+		n.must("get", "networkpolicy/floe")
+		n.awaitVoters(3)
+		n.wantPods(before)
+
+		n.page("Upgrade").run("helm upgrade")
+		n.awaitVoters(3)
+		wantText(t, "the image of floe-0", n.get("pod/floe-0", "{.spec.containers[0].image}"), "/floe:2")
+		n.ice.check(t, "upgrade of the chart, then of the image", 0)
+
+		before = n.pods()
+		n.page("Upgrade").run("helm upgrade")
+		n.wantPods(before)
+		n.ice.check(t, "the same upgrade again", 0)
+	})
+}
+
+// With TLS, the former chart named the topics to every pod. Its image closes port 7481 to unlisted addresses, which must
+// fail neither a probe nor the check of the next upgrade.
+func testOldReleaseWithTLS(t *testing.T, n *namespace) {
+	n.copyChart(kubernetesFiles("old/scripts/deploy/"+chart), "old")
+	install := n.createTLSSecrets()
+	n.mustShell(strings.NewReplacer("scripts/deploy/helm/floe", "./old", "image.tag=1", "image.tag=old").Replace(install))
+	n.awaitVoters(3)
+	n.mustFloe("floe-0", "create", "Secret")
+	get := func(path string) (string, error) {
+		url := "http://" + n.get("pod/floe-0", "{.status.podIP}") + ":7481" + path
+		return n.try("exec", "tools", "--", "curl", "-sS", "--max-time", "10", url)
+	}
+	wantPage := func(path, want string) {
+		t.Helper()
+		text, err := get(path)
+		must(t, err)
+		wantText(t, path, text, want)
+	}
+	wantPage("/metrics", `topic="Secret"`)
+
+	_, err := n.shell(n.page("Upgrade").take("helm upgrade") + " --set serviceMonitor.enabled=true")
+	wantText(t, "the error of an upgrade with a ServiceMonitor", fmt.Sprint(err), "--set 'metricsFrom={CIDR,...}'")
+
+	n.upgrade("--wait") // the new chart with the old image
+	n.awaitVoters(3)
+	if text, err := get("/metrics"); err == nil {
+		t.Errorf("the old image serves an unlisted pod:\n%s", text)
+	}
+
+	n.page("Upgrade").run("helm upgrade")
+	n.awaitVoters(3)
+	wantText(t, "the image of floe-0", n.get("pod/floe-0", "{.spec.containers[0].image}"), "/floe:2")
+	wantPage("/metrics", "may not read the metrics")
+	wantPage("/healthz", "ok")
+	wantPage("/readyz/traffic", "ready")
+
+	page := n.page("Metrics with TLS")
+	page.exports += "export SCRAPERS=" + n.get("pod/tools", "{.status.podIP}") + "/32\n"
+	page.run("helm upgrade")
+	n.awaitVoters(3)
+	wantPage("/metrics", `topic="Secret"`)
+}
