@@ -1,5 +1,6 @@
-// Package websocket carries Ice messages over WebSocket (RFC 6455), using github.com/gobwas/ws for handshakes and
-// frames. Start with [Accept] for a server and [Open] for a client.
+// Package websocket carries Ice and NATS over WebSocket (RFC 6455), using github.com/gobwas/ws for handshakes and
+// frames. For Ice, start with [Accept] for a server and [Open] for a client; their [Conn] gives each message its own
+// frame. NATS is a stream whose server does its own reading and writing; start with [Upgrade].
 package websocket
 
 import (

@@ -36,20 +36,18 @@ func Accept(nc net.Conn, checkOrigin func(origin string) error) (*Conn, error) {
 			return nil, nil
 		},
 	}
-
-	var refusal error
-	c, err := accept(nc, upgrader, func(origin string) bool {
-		refusal = checkOrigin(origin)
-		return refusal == nil
-	})
-	return c, cmp.Or(refusal, err)
+	return accept(nc, upgrader, checkOrigin)
 }
 
-// accept reads the opening request and responds as upgrader says. A request with an Origin header gets 403 unless
-// admits returns true for the header's value.
-func accept(nc net.Conn, upgrader ws.Upgrader, admits func(origin string) bool) (*Conn, error) {
+// accept reads the opening request and responds as upgrader says. A request with an Origin header gets 403 if
+// checkOrigin returns an error for the header's value, and accept returns that error.
+func accept(nc net.Conn, upgrader ws.Upgrader, checkOrigin func(origin string) error) (*Conn, error) {
+	var refusal error
 	upgrader.OnHeader = func(key, value []byte) error {
-		if strings.EqualFold(string(key), "Origin") && !admits(string(value)) {
+		if strings.EqualFold(string(key), "Origin") {
+			refusal = checkOrigin(string(value))
+		}
+		if refusal != nil {
 			return ws.RejectConnectionError(ws.RejectionStatus(http.StatusForbidden),
 				ws.RejectionReason("the origin is not allowed"))
 		}
@@ -61,7 +59,7 @@ func accept(nc net.Conn, upgrader ws.Upgrader, admits func(origin string) bool) 
 		return nil, errors.New("opening request: not HTTP")
 	}
 	if _, err := upgrader.Upgrade(&handshake{conn: c}); err != nil {
-		return nil, fmt.Errorf("opening request: %w", err)
+		return nil, cmp.Or(refusal, fmt.Errorf("opening request: %w", err))
 	}
 	return c, nil
 }

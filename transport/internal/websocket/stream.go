@@ -17,14 +17,7 @@ const MaxFrame = 1 << 30
 // the deadline, and then uses nc with a [Decoder] and an [Encoder]. early holds the bytes that followed the request.
 // If the client sends an Origin header, an error of checkOrigin refuses the client.
 func Upgrade(nc net.Conn, checkOrigin func(origin string) error) (early []byte, err error) {
-	var refusal error
-	c, err := accept(nc, ws.Upgrader{}, func(origin string) bool {
-		refusal = checkOrigin(origin)
-		return refusal == nil
-	})
-	if refusal != nil {
-		return nil, refusal
-	}
+	c, err := accept(nc, ws.Upgrader{}, checkOrigin)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"io"
 	"net"
+	"strings"
 	"testing"
 
 	"floe/cmd/node/internal/cli/clitest"
@@ -73,6 +74,24 @@ func TestDevPlannerSkipsBusyPortsAndDoesNotKeepTheirClaim(t *testing.T) {
 			if peer != ip+port {
 				t.Errorf("%s: the peer address is %s, want port %s", name, peer, port)
 			}
+		}
+	}
+}
+
+func TestDevTurnsOnBothNATSListenersUnlessTheUserChooses(t *testing.T) {
+	for flag, want := range map[string]string{
+		"--log-level=warn":      "--port-offset 100 --nats :4322 --nats-ws :4323",
+		"--nats-ws=off":         "--port-offset 100 --nats :4322",
+		"--nats-ws=:8080":       "--port-offset 100 --nats :4322 --nats-ws :8180",
+		"--nats=:4223":          "--port-offset 100 --nats :4323",
+		"--listeners=peer,http": "--port-offset 100",
+	} {
+		p, err := newDevPlanner(clitest.Process(), []string{flag})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(p.portFlags(100), " "); got != want {
+			t.Errorf("%s: got %s, want %s", flag, got, want)
 		}
 	}
 }

@@ -14,3 +14,16 @@ func TestNATSPublishedMustBeReachable(t *testing.T) {
 		}
 	}
 }
+
+func TestOriginsFlagIsCanonicalOrRefused(t *testing.T) {
+	for text, want := range map[string]string{
+		"": "", "*": "*", "HTTPS://a.example:443/, http://b.example:8080": "https://a.example,http://b.example:8080",
+	} {
+		if got, err := checkOrigins(text); got != want || err != nil {
+			t.Errorf("%q: got %q, %v; want %q", text, got, err, want)
+		}
+	}
+	if _, err := checkOrigins("https://a.example,b.example"); err == nil {
+		t.Error("a host name passed as an origin")
+	}
+}

@@ -153,24 +153,31 @@ func TestReloadThatAdmitsFewerClientsIsAProblemUntilItIsUndone(t *testing.T) {
 		listed   = exposed + "allow-from = '10.0.0.0/16'; "
 		localSSL = "ice-ssl = ':10001'; ice-tls-cert = 'a'; ice-tls-key = 'b'; ice-tls-ca = 'c'; "
 		ssl      = listed + localSSL
+		pages    = "nats-ws = ':4223'; "
+		twoSites = pages + "nats-ws-origins = ['https://a.example', 'https://b.example']; "
+		anySite  = pages + "nats-ws-origins = '*'; "
 	)
 	with := func(settings, list string) string { return strings.Replace(settings, "10.0.0.0/16", list, 1) }
 	for name, c := range map[string]struct{ before, after, want string }{
-		"narrower range":       {listed, with(listed, "10.0.0.0/24"), "(allow-from is narrower for ice, rmr, rmr-topics, rtg); restart floe"},
-		"other range":          {listed, with(listed, "10.1.0.0/16"), "allow-from is narrower"},
-		"narrower own list":    {listed, with(listed, "10.0.0.0/16;rmr=10.0.0.7"), "narrower for rmr)"},
-		"first list":           {listed, with(listed, "10.0.0.0/16;http=10.0.0.0/8"), "narrower for http)"},
-		"removed wider list":   {with(listed, "10.0.0.0/16;rtg=10.0.0.0/8"), listed, "narrower for rtg)"},
-		"removed list of ssl":  {with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), ssl, "without a certificate to ice-ssl)"},
-		"first list of ssl":    {ssl, with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), "narrower for ice-ssl)"},
-		"new ice-allow":        {"", "ice-allow = 'change=none'", "ice-allow has changed"},
-		"changed rmr-allow":    {"rmr-allow = '1=none'", "rmr-allow = '*=none'", "rmr-allow has changed"},
-		"listener off":         {"", "ice = 'off'", "(the listener ice is off)"},
-		"listener omitted":     {listed, listed + "listeners = 'peer,http,ice,rmr,rmr-topics'", "(the listener rtg is off)"},
-		"listener on loopback": {listed, listed + "ice = '127.0.0.1:10000'", "(the listener ice leaves 10.0.0.1:10000)"},
-		"TLS":                  {"", "tls-cert = 'a'; tls-key = 'b'; tls-ca = 'c'", "(the listener peer has TLS; the listener http has TLS)"},
-		"contradiction":        {listed, with(listed, "ice=10.0.0.7"), "cannot start this node; correct it and reload: --rmr"},
-		"split with a gap":     {listed, with(listed, "10.0.0.0/17,10.0.192.0/18"), "allow-from is narrower"},
+		"narrower range":        {listed, with(listed, "10.0.0.0/24"), "(allow-from is narrower for ice, rmr, rmr-topics, rtg); restart floe"},
+		"other range":           {listed, with(listed, "10.1.0.0/16"), "allow-from is narrower"},
+		"narrower own list":     {listed, with(listed, "10.0.0.0/16;rmr=10.0.0.7"), "narrower for rmr)"},
+		"first list":            {listed, with(listed, "10.0.0.0/16;http=10.0.0.0/8"), "narrower for http)"},
+		"removed wider list":    {with(listed, "10.0.0.0/16;rtg=10.0.0.0/8"), listed, "narrower for rtg)"},
+		"removed list of ssl":   {with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), ssl, "without a certificate to ice-ssl)"},
+		"first list of ssl":     {ssl, with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), "narrower for ice-ssl)"},
+		"new ice-allow":         {"", "ice-allow = 'change=none'", "ice-allow has changed"},
+		"changed rmr-allow":     {"rmr-allow = '1=none'", "rmr-allow = '*=none'", "rmr-allow has changed"},
+		"listener off":          {"", "ice = 'off'", "(the listener ice is off)"},
+		"listener omitted":      {listed, listed + "listeners = 'peer,http,ice,rmr,rmr-topics'", "(the listener rtg is off)"},
+		"listener on loopback":  {listed, listed + "ice = '127.0.0.1:10000'", "(the listener ice leaves 10.0.0.1:10000)"},
+		"TLS":                   {"", "tls-cert = 'a'; tls-key = 'b'; tls-ca = 'c'", "(the listener peer has TLS; the listener http has TLS)"},
+		"TLS for WebSocket":     {pages, pages + "tls-cert = 'a'; tls-key = 'b'; tls-ca = 'c'", "the listener nats-ws has TLS"},
+		"removed origin":        {twoSites, pages + "nats-ws-origins = 'https://a.example'", "(nats-ws-origins is narrower)"},
+		"origins in place of *": {anySite, twoSites, "(nats-ws-origins is narrower)"},
+		"WebSocket off":         {twoSites, "", "(the listener nats-ws is off)"},
+		"contradiction":         {listed, with(listed, "ice=10.0.0.7"), "cannot start this node; correct it and reload: --rmr"},
+		"split with a gap":      {listed, with(listed, "10.0.0.0/17,10.0.192.0/18"), "allow-from is narrower"},
 
 		"split range":           {listed, with(listed, "10.0.192.0/18,10.0.0.0/17,10.0.128.0/18"), ""},
 		"wider range":           {listed, with(listed, "10.0.0.0/8"), ""},
@@ -183,6 +190,9 @@ func TestReloadThatAdmitsFewerClientsIsAProblemUntilItIsUndone(t *testing.T) {
 		"removed rules":         {"ice-allow = 'change=none'; rmr-allow = '*=none'", "", ""},
 		"spaces in rules":       {"rmr-allow = '1,2=none'", "rmr-allow = '1, 2 = none'", ""},
 		"listener on":           {listed, listed + "nats = ':4222'", ""},
+		"first origins":         {pages, twoSites, ""},
+		"* in place of origins": {twoSites, anySite, ""},
+		"respelled origins":     {twoSites, pages + "nats-ws-origins = 'https://B.example:443, https://a.example/'", ""},
 		"wildcard address":      {listed, listed + "ice = '0.0.0.0:10000'", ""},
 		"leaving loopback":      {"", listed, ""},
 	} {
