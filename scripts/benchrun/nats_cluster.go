@@ -36,6 +36,8 @@ type natsCluster struct {
 	grant bool // clients log in, and may use only allSubjects
 	// jetStream gives nats-server a file store that syncs before each acknowledgement.
 	jetStream bool
+	// webSocket makes the clients use WebSocket, without TLS or compression.
+	webSocket bool
 }
 
 // natsFleet is a cluster of floe or nats-server, and the clients connected to it.
@@ -96,6 +98,15 @@ func (f *natsFleet) configure() ([]nodeConfig, error) {
 			nodes[i].peer = strings.Replace(n.peer, n.ip, nearIP, 1)
 		}
 	}
+	if f.webSocket {
+		addresses, err := freeAddresses(len(nodes))
+		if err != nil {
+			return nil, err
+		}
+		for i, address := range addresses {
+			nodes[i].natsWS = address
+		}
+	}
 	if f.tls {
 		err = makeCertificates(f.dir, nodes)
 	}
@@ -122,6 +133,9 @@ func (f *natsFleet) startPeer(ctx context.Context, nodes []nodeConfig) error {
 			routes = fmt.Sprintf("routes: [%q]", "nats://"+advertised(nodes[1]))
 		}
 		config := fmt.Sprintf("listen: %q\n%s\n", n.nats, tls)
+		if f.webSocket {
+			config += fmt.Sprintf("websocket {listen: %q, no_tls: true}\n", n.natsWS)
+		}
 		if f.grant {
 			config += peerGrant
 			f.password = peerPassword
@@ -212,12 +226,20 @@ func (f *natsFleet) start(ctx context.Context, n nodeConfig, command []string) e
 			conn.Close()
 		}
 		return err
-	}, n.nats)
+	}, n.natsURL())
+}
+
+// natsURL returns where the row's clients connect.
+func (n nodeConfig) natsURL() string {
+	if n.natsWS != "" {
+		return "ws://" + n.natsWS
+	}
+	return n.nats
 }
 
 // connect returns a client of one node, which is closed with the cluster.
 func (f *natsFleet) connect(node int) (*nats.Conn, error) {
-	conn, err := f.dial(f.servers[node].nats)
+	conn, err := f.dial(f.servers[node].natsURL())
 	if err == nil {
 		f.clients = append(f.clients, conn)
 	}

@@ -24,8 +24,8 @@ var (
 	natsMany    = &table{title: "One subscription to each of many topics", metrics: []metric{natsSubscribed, delivered, cpuEvent, loss, peak}}
 )
 
-// natsLead is the target for every rate, as a multiple of nats-server's.
-const natsLead = 1.1
+// natsLead is the target for every rate, as a multiple of nats-server's. webSocketLead replaces it over WebSocket.
+const natsLead, webSocketLead = 1.1, 1.2
 
 func natsRows(o *options) []row {
 	scale := o.seconds
@@ -36,6 +36,7 @@ func natsRows(o *options) []row {
 	one, two := natsCluster{nodes: 1}, natsCluster{nodes: 2}
 	far, oneTLS, twoTLS := natsCluster{nodes: 2, far: true}, natsCluster{nodes: 1, tls: true},
 		natsCluster{nodes: 2, tls: true}
+	oneWebSocket := natsCluster{nodes: 1, webSocket: true}
 	var all []row
 	for _, s := range []struct {
 		natsCluster
@@ -43,19 +44,23 @@ func natsRows(o *options) []row {
 		share                   float64 // events per publisher, relative to the first row
 	}{
 		{one, 1, 1, 1}, {one, 1, 8, 0.15}, {one, 4, 4, 0.08}, {two, 1, 1, 0.6}, {far, 1, 1, 0.6},
-		{oneTLS, 1, 1, 0.7}, {oneTLS, 1, 8, 0.1}, {twoTLS, 1, 1, 0.5},
+		{oneTLS, 1, 1, 0.7}, {oneTLS, 1, 8, 0.1}, {twoTLS, 1, 1, 0.5}, {oneWebSocket, 1, 1, 1},
 	} {
 		name := clientsText(s.publishers, s.subscribers) + s.conditions()
 		if s.nodes > 1 {
 			name = s.String()
 		}
+		rate := ahead(delivered)
+		if s.webSocket {
+			rate.limit = webSocketLead
+		}
 		for _, p := range []struct{ size, events int }{{16, 2_000_000}, {256, 1_000_000}, {4096, 150_000}} {
-			if s.tls && p.size == 16 {
+			if (s.tls || s.webSocket) && p.size == 16 {
 				continue
 			}
 			all = append(all, row{
 				name: name + ", " + sizeText(p.size), table: natsRates, short: p.size == 256 && !s.far,
-				targets: []target{ahead(delivered), noMoreCPU, noLoss},
+				targets: []target{rate, noMoreCPU, noLoss},
 				runner: natsLoad{
 					natsCluster: s.natsCluster, publishers: s.publishers, subscribers: s.subscribers, subjects: 1, topics: 1,
 					size: p.size, events: int(float64(p.events) * s.share * scale),
@@ -95,6 +100,8 @@ func (c natsCluster) conditions() string {
 		return fmt.Sprintf(" %d ms apart", farRoundTrip.Milliseconds())
 	case c.tls:
 		return ", TLS"
+	case c.webSocket:
+		return ", WebSocket"
 	}
 	return ""
 }

@@ -19,8 +19,8 @@ import (
 // nodeConfig holds the identity, data directory and listener addresses of one server. An address is HOST:PORT, "off",
 // or empty for floe's default.
 type nodeConfig struct {
-	id, dir, ip                                string
-	peer, ice, http, nats, rmr, rmrTopics, rtg string
+	id, dir, ip                                        string
+	peer, ice, http, nats, natsWS, rmr, rmrTopics, rtg string
 }
 
 // localNodes returns the configurations of nodes n1 to nN on free ports of 127.0.0.1, with their data below dir. The
@@ -51,7 +51,7 @@ func (n nodeConfig) floeCommand(binary string, flags ...string) []string {
 	command := []string{binary, "start"}
 	for _, flag := range [][]string{
 		{"--id", n.id}, {"--data", n.dir}, {"--bind", n.ip}, {"--peer", n.peer}, {"--ice", n.ice}, {"--http", n.http},
-		{"--nats", n.nats}, {"--rmr", n.rmr}, {"--rmr-topics", n.rmrTopics}, {"--rtg", n.rtg},
+		{"--nats", n.nats}, {"--nats-ws", n.natsWS}, {"--rmr", n.rmr}, {"--rmr-topics", n.rmrTopics}, {"--rtg", n.rtg},
 	} {
 		if flag[1] != "" {
 			command = append(command, flag...)
