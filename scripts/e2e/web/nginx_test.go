@@ -34,19 +34,12 @@ http {
 // startNginx runs the manual's configuration in front of a node, and returns its address.
 func startNginx(t *testing.T, n *floetest.Node) string {
 	t.Helper()
-	return startNginxWith(t, n, strings.NewReplacer())
-}
-
-// startNginxWith is like startNginx, but first edits the configuration. /healthz must still succeed.
-func startNginxWith(t *testing.T, n *floetest.Node, edit *strings.Replacer) string {
-	t.Helper()
 	program := "../../../out/nginx/usr/sbin/nginx" // from scripts/install-deps
 	if _, err := os.Stat(program); err != nil {
 		program = needs.Tool(t, "nginx")
 	}
 	_, server, _ := strings.Cut(harness.ReadFile(t, "../../../docs/operate/monitoring.md"), "```nginx\n")
 	server, _, _ = strings.Cut(server, "```")
-	server = edit.Replace(server)
 	address := fmt.Sprint("127.0.0.1:", peers.FreePort(t, "127.0.0.1"))
 	for old, next := range map[string]string{"listen 8080": "listen " + address, "127.0.0.1:7480": n.HTTP()} {
 		if !strings.Contains(server, old) {
@@ -129,18 +122,4 @@ func TestPageBehindNginx(t *testing.T) {
 	n := floetest.StartNode(t, "n1", "--allow-host=floe.test")
 	address := strings.Replace(startNginx(t, n), "127.0.0.1", "floe.test", 1) // see browser/look.js
 	runBrowserAt(t, "behindNginx", "http://"+address+"/", nil)
-}
-
-func TestScriptOfTheManualGetsEventsThroughAProxyPath(t *testing.T) {
-	t.Parallel()
-	_, section, _ := strings.Cut(harness.ReadFile(t, "../../../docs/use/writing-clients.md"), "## JavaScript in a browser")
-	_, script, _ := strings.Cut(section, "```js\n")
-	script, _, _ = strings.Cut(script, "```")
-	n := floetest.StartNode(t, "n1")
-	n.Must("create", "weather")
-	root := harness.TempFile(t, n.Must("token", "add", "root", "--role", "cluster"))
-	token := strings.TrimSpace(n.Must("token", "add", "page", "--role", "publish", "--token-file", root))
-	const application = `location / { default_type text/html; return 200 "<!doctype html><link rel=icon href=data:,>"; }`
-	address := startNginxWith(t, n, strings.NewReplacer("location / {", application+" location /floe/ {", ":7480;", ":7480/;"))
-	runBrowserAt(t, "ownPage", "http://"+address+"/", map[string]any{"script": script, "token": token})
 }

@@ -4,7 +4,7 @@
 
 const path = require('node:path');
 const { chromium } = require('playwright-core');
-const stories = { ...require('./stories'), ...require('./traffic'), ...require('./manage'), ...require('./changes'), ...require('./present'), ...require('./haste') };
+const stories = { ...require('./stories'), ...require('./traffic'), ...require('./manage'), ...require('./changes'), ...require('./present'), ...require('./haste'), ...require('./nats') };
 
 const [story, url, shots, facts] = process.argv.slice(2);
 
@@ -40,8 +40,8 @@ async function main() {
 class Visit {
   constructor(browser) { this.browser = browser; this.url = url; }
 
-  async open({ width = 1280, height = 800, dark = false, hash = '', touch = false, expected = [] } = {}) {
-    const context = await this.browser.newContext({ viewport: { width, height }, colorScheme: dark ? 'dark' : 'light', hasTouch: touch, isMobile: touch, reducedMotion: 'reduce' });
+  async open({ width = 1280, height = 800, dark = false, hash = '', touch = false, anyCertificate = false, expected = [] } = {}) {
+    const context = await this.browser.newContext({ viewport: { width, height }, colorScheme: dark ? 'dark' : 'light', hasTouch: touch, isMobile: touch, reducedMotion: 'reduce', ignoreHTTPSErrors: anyCertificate });
     context.setDefaultTimeout(60000);
     const page = await context.newPage();
     page.wrong = [];

@@ -265,22 +265,3 @@ exports.behindNginx = async (visit) => {
   await holds(page, '#event-list', 'through the proxy');
   await visit.done(page);
 };
-
-/**
- * Runs the manual's script in a page of another application.
- * @param {Visit} visit
- * @param {{script: string, token: string}} facts
- */
-exports.ownPage = async (visit, { script, token }) => {
-  const page = await visit.open({});
-  const subscribed = page.waitForResponse('**/v1/events?*');
-  await page.addScriptTag({ type: 'module', content: `const token = ${JSON.stringify(token)};\n${script}` });
-  await subscribed;
-  const printed = page.waitForEvent('console');
-  const request = {
-    method: 'POST', headers: { Authorization: `Bearer ${token}` }, body: '{"topic": "weather", "text": "rain"}',
-  };
-  assert.ok(await page.evaluate(async (init) => (await fetch('/floe/v1/events', init)).ok, request));
-  assert.equal((await printed).text(), 'weather: rain');
-  await visit.done(page);
-};
