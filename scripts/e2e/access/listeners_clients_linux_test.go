@@ -92,7 +92,9 @@ func (h *host) visitor(listener string, p principal) visitor {
 	case "http":
 		return h.httpVisitor(p)
 	case "nats":
-		return h.natsVisitor(p)
+		return h.natsVisitor("tls://"+h.address(listener), p)
+	case "nats-ws":
+		return h.natsVisitor("wss://"+h.address(listener), p)
 	case "ice", "ice-ws", "ice-ssl", "ice-wss":
 		return h.iceVisitor(listener, p)
 	case "ice/udp":
@@ -142,13 +144,15 @@ func (h *host) httpVisitor(p principal) visitor {
 	return v
 }
 
-func (h *host) natsVisitor(p principal) visitor {
-	conn, err := nats.Connect(h.address("nats"), nats.Timeout(floetest.Patience), nats.Token(p.token), nats.Secure(h.tls(p)))
+func (h *host) natsVisitor(url string, p principal) visitor {
+	conn, err := nats.Connect(url, nats.Timeout(floetest.Patience), nats.Token(p.token), nats.Secure(h.tls(p)))
 	if err != nil {
 		return visitor{}
 	}
 	conn.Close()
-	return visitor{driver: h.natsDriver(p, h.nats(h.root))}
+
+	connect := func() natsClient { return connectNATSAt(h.t, url, p, h.tls(p)) }
+	return visitor{driver: natsDriverOf(connect, h.nats(h.root))}
 }
 
 func (h *host) iceVisitor(listener string, p principal) visitor {

@@ -16,20 +16,20 @@ import (
 // the listener cannot be shown such credentials. A client is inside or outside the common list of --allow-from, and a
 // row with "both" is tried from each.
 const admissions = `
-client         from     http  nats  ice   ice/udp  ice-ws  ice-ssl  ice-wss  rmr  rmr-topics  rtg  nbi  metrics  peer
-none           outside  -     -     -     -        -       -        -        -    -           -    -    -        -
-none           inside   -     -     LSPC  P        LSPC    -        -        P    P           A    A    A        -
-cert:read      both     LS    S     .     .        .       LS       LS       .    .           .    .    .        -
-cert:publish   both     LSP   SP    .     .        .       LSP      LSP      .    .           .    .    .        -
-cert:operate   both     LSPC  SP    .     .        .       LSPC     LSPC     .    .           .    .    .        -
-cert:cluster   both     LSPC  SP    .     .        .       LSPC     LSPC     .    .           .    .    .        -
-cert:node      both     LSPC  SP    .     .        .       LSPC     LSPC     .    .           .    .    .        A
-cert:revoked   both     -     -     .     .        .       -        -        .    .           .    .    .        -
-cert:foreign   both     -     -     .     .        .       -        -        .    .           .    .    .        -
-token:read     both     LS    S     .     .        .       .        .        .    .           .    .    .        .
-token:publish  both     LSP   SP    .     .        .       .        .        .    .           .    .    .        .
-token:operate  both     LSPC  SP    .     .        .       .        .        .    .           .    .    .        .
-token:removed  both     -     -     .     .        .       .        .        .    .           .    .    .        .
+client         from     http  nats  nats-ws  ice   ice/udp  ice-ws  ice-ssl  ice-wss  rmr  rmr-topics  rtg  nbi  metrics  peer
+none           outside  -     -     -        -     -        -       -        -        -    -           -    -    -        -
+none           inside   -     -     -        LSPC  P        LSPC    -        -        P    P           A    A    A        -
+cert:read      both     LS    S     -        .     .        .       LS       LS       .    .           .    .    .        -
+cert:publish   both     LSP   SP    -        .     .        .       LSP      LSP      .    .           .    .    .        -
+cert:operate   both     LSPC  SP    -        .     .        .       LSPC     LSPC     .    .           .    .    .        -
+cert:cluster   both     LSPC  SP    -        .     .        .       LSPC     LSPC     .    .           .    .    .        -
+cert:node      both     LSPC  SP    -        .     .        .       LSPC     LSPC     .    .           .    .    .        A
+cert:revoked   both     -     -     -        .     .        .       -        -        .    .           .    .    .        -
+cert:foreign   both     -     -     -        .     .        .       -        -        .    .           .    .    .        -
+token:read     both     LS    S     S        .     .        .       .        .        .    .           .    .    .        .
+token:publish  both     LSP   SP    SP       .     .        .       .        .        .    .           .    .    .        .
+token:operate  both     LSPC  SP    SP       .     .        .       .        .        .    .           .    .    .        .
+token:removed  both     -     -     -        .     .        .       .        .        .    .           .    .    .        .
 `
 
 // cell is one client at one place, in front of one listener.
@@ -62,9 +62,10 @@ var setups = []setup{
 	{name: "deny after a restart", deny: true, restart: true},
 	{name: "own list for ice-ssl", ownList: "ice-ssl"},
 	{name: "own list for ice-wss", ownList: "ice-wss"},
-	{name: "chart", chart: tlsRecipe, closed: "nats ice ice/udp ice-ws ice-ssl ice-wss rmr rmr-topics rtg nbi"},
+	{name: "own list for nats-ws", ownList: "nats-ws"},
+	{name: "chart", chart: tlsRecipe, closed: "nats nats-ws ice ice/udp ice-ws ice-ssl ice-wss rmr rmr-topics rtg nbi metrics"},
 	{name: "chart with clients", chart: tlsRecipe + ",nats=true,allowFrom={" + insideRange + "}",
-		closed: "ice-ws ice-ssl ice-wss nbi"},
+		closed: "nats-ws ice-ws ice-ssl ice-wss nbi"},
 }
 
 // want adapts a cell of the table to the setup.
@@ -78,7 +79,7 @@ func (u setup) want(c cell) string {
 		return ""
 	case c.listener == u.ownList && c.from == "inside":
 		return ""
-	case c.listener == u.ownList && anonymous:
+	case c.listener == u.ownList && anonymous && strings.HasPrefix(c.listener, "ice"):
 		return "LSPC"
 	}
 	return c.want

@@ -24,23 +24,26 @@ import (
 // pageAdmissions lists what a browser on a developer's machine can do through each listener of a node without
 // authentication, with the letters of admissions. The node binds loopback, or all addresses. In the second case the browser
 // dials 127.0.0.1, as at a forwarded port, or the node's address. Ice listeners beyond loopback admit pages as IceStorm's do.
+// nats-ws has its own list of origins, on any address.
 const pageAdmissions = `
-client          from       http  nbi  metrics  ice-ws  ice-wss
-program         loopback   LC    A    A        C       C
-page:localhost  loopback   .     .    .        C       C
-page:machine    loopback   .     .    .        C       C
-page:foreign    loopback   -     -    -        -       -
-page:file       loopback   -     -    -        -       -
-host:localhost  loopback   LC    A    A        C       C
-host:listed     loopback   LC    A    A        C       C
-host:foreign    loopback   -     -    -        -       -
-program         forwarded  LC    A    A        C       C
-page:foreign    forwarded  -     -    -        C       C
-host:localhost  forwarded  LC    A    A        C       C
-host:listed     forwarded  LC    A    A        C       C
-host:foreign    forwarded  -     -    -        C       C
-page:foreign    network    -     -    -        C       C
-host:foreign    network    LC    A    A        C       C
+client          from       http  nbi  metrics  ice-ws  ice-wss  nats-ws
+program         loopback   LC    A    A        C       C        A
+page:localhost  loopback   .     .    .        C       C        A
+page:machine    loopback   .     .    .        C       C        -
+page:foreign    loopback   -     -    -        -       -        -
+page:file       loopback   -     -    -        -       -        -
+page:listed     loopback   -     -    -        -       -        A
+host:localhost  loopback   LC    A    A        C       C        A
+host:listed     loopback   LC    A    A        C       C        -
+host:foreign    loopback   -     -    -        -       -        -
+program         forwarded  LC    A    A        C       C        A
+page:foreign    forwarded  -     -    -        C       C        -
+host:localhost  forwarded  LC    A    A        C       C        A
+host:listed     forwarded  LC    A    A        C       C        -
+host:foreign    forwarded  -     -    -        C       C        -
+page:listed     network    -     -    -        C       C        A
+page:foreign    network    -     -    -        C       C        -
+host:foreign    network    LC    A    A        C       C        -
 `
 
 // page is what a browser tells a listener about a request's cause.
@@ -56,6 +59,7 @@ var pages = map[string]page{
 	"page:localhost": {origin: "http://localhost:5173"},
 	"page:machine":   {origin: "http://" + nodeIP + ":8080"},
 	"page:foreign":   {origin: "https://other.test"},
+	"page:listed":    {origin: "https://app.test"},
 	"page:file":      {origin: "null"},
 	"host:localhost": {host: "localhost"},
 	"host:listed":    {host: "proxy.test"},
@@ -91,7 +95,7 @@ func startDesk(t *testing.T, from string) *desk {
 
 	d := &desk{Node: floetest.NewNode(t, "n1"), t: t}
 	d.IP = places["loopback"]
-	d.Flags = []string{"--allow-host", "proxy.test",
+	d.Flags = []string{"--allow-host", "proxy.test", "--nats-ws-origins", "https://app.test",
 		"--ice-tls-cert", filepath.Join(certs, "n1.crt"), "--ice-tls-key", filepath.Join(certs, "n1.key")}
 	for _, listener := range strings.Fields(strings.Split(pageAdmissions, "\n")[1])[2:] {
 		d.Flags = append(d.Flags, "--"+listener, ":"+ports[listener])
@@ -125,6 +129,14 @@ func (d *desk) try(listener string, p page) (letters string) {
 		}
 	case "ice-ws", "ice-wss":
 		d.createOverIce(listener, p)
+	case "nats-ws":
+		if socket := d.openWebSocket(listener, p); socket != nil {
+			greeting, err := wsutil.ReadServerBinary(socket)
+			check(d.t, err)
+			if strings.HasPrefix(string(greeting), "INFO ") {
+				letters = "A"
+			}
+		}
 	default:
 		d.t.Fatalf("no page for the listener %s", listener)
 	}

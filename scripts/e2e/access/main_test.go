@@ -128,12 +128,17 @@ func (s *site) nats(p principal) natsClient { return connectNATS(s.t, s.Node, p,
 
 func connectNATS(t *testing.T, n *floetest.Node, p principal, config *tls.Config) natsClient {
 	t.Helper()
+	return connectNATSAt(t, net.JoinHostPort(n.IP, "4222"), p, config)
+}
+
+func connectNATSAt(t *testing.T, url string, p principal, config *tls.Config) natsClient {
+	t.Helper()
 	options := []nats.Option{nats.Timeout(floetest.Patience), nats.Token(p.token), nats.NoReconnect(),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})}
 	if config != nil {
 		options = append(options, nats.Secure(config))
 	}
-	conn, err := nats.Connect(net.JoinHostPort(n.IP, "4222"), options...)
+	conn, err := nats.Connect(url, options...)
 	check(t, err)
 	t.Cleanup(conn.Close)
 	return natsClient{conn, t}

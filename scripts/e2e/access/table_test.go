@@ -170,14 +170,19 @@ func (s *site) linesDriver(p principal, _ natsClient) driver {
 }
 
 func (s *site) natsDriver(p principal, admin natsClient) driver {
+	return natsDriverOf(func() natsClient { return s.nats(p) }, admin)
+}
+
+// natsDriverOf makes a new connection for each operation.
+func natsDriverOf(connect func() natsClient, admin natsClient) driver {
 	return driver{
 		publish: func(topic string) error {
-			c := s.nats(p)
+			c := connect()
 			c.publish(topic)
 			return c.LastError()
 		},
 		subscribe: func(topic string) (bool, error) {
-			c := s.nats(p)
+			c := connect()
 			defer c.Close()
 			sub := c.subscribe(topic, "")
 			admin.publish(topic)
