@@ -106,3 +106,35 @@ func TestChartWithTLSServesMetricsOnlyToNamedRanges(t *testing.T) {
 		}
 	}
 }
+
+func TestChartServesNATSOverWebSocketOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string][]string{
+		"nats=true":                  {"--nats=:4222"},
+		"natsWebSocket=null":         nil, // absent, as after --reuse-values from an earlier chart
+		"natsWebSocket.origins={*}":  nil,
+		"natsWebSocket.enabled=true": {"--nats-ws=:4223"},
+		"natsWebSocket.enabled=true,natsWebSocket.origins={https://a.example,http://b.example:8080}": {
+			"--nats-ws=:4223", "--nats-ws-origins=https://a.example,http://b.example:8080",
+		},
+	} {
+		objects := render(t, "--set", values)
+		container := objects["StatefulSet/floe"].Spec.Template.Spec.Containers[0]
+
+		var args []string
+		for _, arg := range container.Args {
+			if strings.HasPrefix(arg, "--nats") {
+				args = append(args, arg)
+			}
+		}
+		if diff := cmp.Diff(want, args); diff != "" {
+			t.Errorf("%s: args (-want +got):\n%s", values, diff)
+		}
+
+		open := slices.Contains(want, "--nats-ws=:4223")
+		inService := slices.Contains(objects["Service/floe"].Spec.Ports, port{Name: "nats-ws", TargetPort: "nats-ws", Port: 4223})
+		if inContainer := container.port("nats-ws").ContainerPort == 4223; inContainer != open || inService != open {
+			t.Errorf("%s: the port is in the container = %t, in the Service = %t; want %t", values, inContainer, inService, open)
+		}
+	}
+}

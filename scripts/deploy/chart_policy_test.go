@@ -61,6 +61,7 @@ func TestChartPolicyAdmitsItsNamespaceAndTheClientsOfListedOnes(t *testing.T) {
 		{"--set clientNamespaces={a,ricplt,b,a}", []string{"a", "b"}, "7481/TCP" + iceAndRMR},
 		{`--set-json clientNamespaces=["123","no"]`, []string{"123", "no"}, "7481/TCP" + iceAndRMR},
 		{"--set clientNamespaces={a},nats=true,ric.enabled=true", []string{"a"}, "7481/TCP" + iceAndRMR + " 4222/TCP"},
+		{"--set clientNamespaces={a},natsWebSocket.enabled=true", []string{"a"}, "7481/TCP" + iceAndRMR + " 4223/TCP"},
 		{"--set clientNamespaces={a}," + withTLS, []string{"a"}, "7481/TCP 7400/TCP 7480/TCP"},
 		{"--set clientNamespaces={a},ric.enabled=true,allowFrom={10.1.0.0/16}," + withTLS,
 			[]string{"a"}, "7481/TCP 7400/TCP 7480/TCP" + iceAndRMR},

@@ -12,6 +12,7 @@ import (
 var everyOption = []string{"-f", chart + "/values-ric.yaml", "--set", "ric.config=x,routes=x,antiAffinity=required,storage.className=fast," +
 	"secrets.tls=a,secrets.gossip=b,secrets.joinTokens=c,serviceMonitor.enabled=true,serviceMonitor.labels.team=ran," +
 	"secrets.clustersCa=d,federation.serviceType=NodePort,federation.annotations.a=b,serviceMonitor.tokenSecret=e," +
+	"nats=true,natsWebSocket.enabled=true,natsWebSocket.origins[0]=https://app.example.com,metricsFrom[0]=10.2.0.0/16," +
 	"allowFrom[0]=10.1.0.0/16,podAnnotations.a=b,extraArgs[0]=--timing=wan,extraEnv[0].name=A,extraEnv[0].value=b"}
 
 func TestChartLints(t *testing.T) {
@@ -36,6 +37,7 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"recover=floe-1,survivors=floe-2": "must include", "recover=floe-1,survivors=floe-1 x": "must name a pod",
 		"recover=floe-1,startOver=true,discardNewer=true": "either startOver or discardNewer",
 		"recover=other-0": "must name a pod", "ric.standby=true": "requires ric.enabled",
+		"natsWebSocket.origins[0]=app.example.com": "origins",
 	} {
 		upgrade := fmt.Sprint("--is-upgrade=", strings.HasSuffix(value, "=floe-0"))
 		_, err := helm(t, "template", "floe", chart, noPolicy, upgrade, "--set", value)

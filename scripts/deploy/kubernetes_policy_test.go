@@ -16,12 +16,13 @@ func TestKubernetesNetworkPolicy(t *testing.T) {
 		return
 	}
 	n, listed, unlisted := k.newNamespace(t), k.newNamespace(t), k.newNamespace(t)
-	n.install("--set 'nats=true,clientNamespaces={" + listed.name + "}'")
+	n.install("--set 'nats=true,clientNamespaces={"+listed.name+"}'",
+		"--set 'natsWebSocket.enabled=true,natsWebSocket.origins={https://app.example}'")
 	n.awaitVoters(3)
 	n.startIce()
 	const (
-		allPorts    = "4222 4560 4561 4563 7400 7480 7481 10000"
-		clientPorts = "4222 4560 4561 4563 7481 10000"
+		allPorts    = "4222 4223 4560 4561 4563 7400 7480 7481 10000"
+		clientPorts = "4222 4223 4560 4561 4563 7481 10000"
 	)
 
 	unlisted.awaitOpenPorts(n, allPorts, allPorts)
@@ -38,6 +39,10 @@ func TestKubernetesNetworkPolicy(t *testing.T) {
 	n.mustFloe("floe-0", "create", "Listed")
 	listed.ice = startIceStream(t, clients)
 	listed.ice.check(t, "clients in a listed namespace", 0)
+
+	for origin, want := range map[string]string{"https://app.example": "101", "https://other.example": "403"} {
+		wantText(t, "the response to a page of "+origin, listed.openWebSocket("floe."+n.name+":4223", origin), want)
+	}
 
 	before := n.pods()
 	n.upgrade("--set 'clientNamespaces={" + listed.name + "," + unlisted.name + "}'")
@@ -70,6 +75,14 @@ func (n *namespace) awaitOpenPorts(release *namespace, ports, want string) {
 		}
 		return nil
 	})
+}
+
+// openWebSocket returns the HTTP status of a handshake from this namespace's pod.
+func (n *namespace) openWebSocket(address, origin string) string {
+	status, _ := n.try("exec", "tools", "--", "curl", "-so", "/dev/null", "-w", "%{http_code}", // an accepted one times out
+		"--max-time", "5", "-H", "Connection: Upgrade", "-H", "Upgrade: websocket", "-H", "Sec-WebSocket-Version: 13",
+		"-H", "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==", "-H", "Origin: "+origin, "http://"+address)
+	return status
 }
 
 var checkInNotes = regexp.MustCompile(`(?s)  kubectl -n \S+ exec \S+ -- floe ready.*NOT enforced"`)

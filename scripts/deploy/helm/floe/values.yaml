@@ -73,6 +73,11 @@ ric:
 
 # Serve NATS clients on port 4222.
 nats: false
+# Serve NATS over WebSocket on port 4223, as browsers use it. It does not need nats.
+natsWebSocket:
+  enabled: false
+  # The web pages that may connect, such as https://app.example.com; "*" for any. Other programs need no entry.
+  origins: []
 
 # More flags of floe start, such as --timing=wan.
 extraArgs: []

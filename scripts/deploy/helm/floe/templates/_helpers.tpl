@@ -88,6 +88,11 @@ labelSelector:
 {{ .Values.image.repository }}:{{ .Values.image.tag }}
 {{- end }}
 
+{{/* Not empty if port 4223 is open. After helm upgrade --reuse-values from an older chart, the value is absent. */}}
+{{- define "floe.servesWebSocket" -}}
+{{- if (.Values.natsWebSocket | default dict).enabled }}true{{ end }}
+{{- end }}
+
 {{/* The fields that all pods of the chart share. */}}
 {{- define "floe.podSettings" -}}
 automountServiceAccountToken: false

@@ -37,5 +37,8 @@ spec:
         {{- if $.Values.nats }}
         - {port: 4222, protocol: TCP}
         {{- end }}
+        {{- if include "floe.servesWebSocket" $ }}
+        - {port: 4223, protocol: TCP}
+        {{- end }}
     {{- end }}
 {{- end }}

@@ -33,6 +33,9 @@ spec:
     {{- if .Values.nats }}
     - {name: nats, port: 4222, targetPort: nats}
     {{- end }}
+    {{- if include "floe.servesWebSocket" . }}
+    - {name: nats-ws, port: 4223, targetPort: nats-ws}
+    {{- end }}
 {{- /* After helm upgrade --reuse-values from an older chart, federation is absent. */}}
 {{- $federation := .Values.federation | default dict }}
 {{- if $federation.serviceType }}

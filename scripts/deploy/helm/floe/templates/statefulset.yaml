@@ -97,6 +97,12 @@ spec:
             {{- if .Values.nats }}
             - --nats=:4222
             {{- end }}
+            {{- if include "floe.servesWebSocket" . }}
+            - --nats-ws=:4223
+            {{- with .Values.natsWebSocket.origins }}
+            - {{ print "--nats-ws-origins=" (join "," .) | quote }}
+            {{- end }}
+            {{- end }}
             {{- if not $secrets.tls }}
             - --insecure=peer,http
             {{- end }}
@@ -154,6 +160,9 @@ spec:
             {{- end }}
             {{- if .Values.nats }}
             - {name: nats, containerPort: 4222}
+            {{- end }}
+            {{- if include "floe.servesWebSocket" . }}
+            - {name: nats-ws, containerPort: 4223}
             {{- end }}
             {{- if .Values.ric.enabled }}
             - {name: http, containerPort: 3800}
