@@ -22,7 +22,6 @@ func testOldRelease(_ *testing.T, n *namespace) {
 	n.step("upgrade", func(t *testing.T, n *namespace) {
 		n.startChanges("floe")
 		before := n.pods()
-		// A refused upgrade leaves its values behind only in a failed revision, which --reuse-values skips.
 		_, err := n.shell(n.page("Upgrade").take("helm upgrade"))
 		wantText(t, "the error of an upgrade without the value", fmt.Sprint(err), "--set 'clientNamespaces={"+n.name+"}'")
 
@@ -51,6 +50,8 @@ func testOldReleaseWithTLS(t *testing.T, n *namespace) {
 	n.mustShell(strings.NewReplacer("scripts/deploy/helm/floe", "./old", "image.tag=1", "image.tag=old").Replace(install))
 	n.awaitVoters(3)
 	n.mustFloe("floe-0", "create", "Secret")
+	publish := func() { n.mustFloe("floe-0", "pub", "Secret", "text") } // an idle topic has no series
+	publish()
 	get := func(path string) (string, error) {
 		url := "http://" + n.get("pod/floe-0", "{.status.podIP}") + ":7481" + path
 		return n.try("exec", "tools", "--", "curl", "-sS", "--max-time", "10", url)
@@ -83,5 +84,6 @@ func testOldReleaseWithTLS(t *testing.T, n *namespace) {
 	page.exports += "export SCRAPERS=" + n.get("pod/tools", "{.status.podIP}") + "/32\n"
 	page.run("helm upgrade")
 	n.awaitVoters(3)
+	publish()
 	wantPage("/metrics", `topic="Secret"`)
 }
