@@ -2,6 +2,7 @@ package peers
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -43,4 +44,33 @@ func NATSServer(t testing.TB, ip string, flags ...string) *Process {
 func NodeJS(t testing.TB, file string, args ...string) *Process {
 	t.Helper()
 	return start(t, must(t, node), append([]string{script(t, "js", file)}, args...)...)
+}
+
+// NATSC is the path of a client on the system's nats.c. Its usage is in c/nats-client.c.
+type NATSC string
+
+// BuildNATSC compiles that client. It lasts as long as the test.
+func BuildNATSC(t testing.TB) NATSC {
+	t.Helper()
+	source, program := script(t, "c", "nats-client.c"), filepath.Join(t.TempDir(), "nats-client")
+	return NATSC(must(t, func() (string, error) {
+		if err := lookPaths("gcc"); err != nil {
+			return "", err
+		}
+		if _, err := os.Stat("/usr/include/nats/nats.h"); err != nil {
+			return "", missingError("NATS for C")
+		}
+
+		cmd := exec.Command("gcc", "-Wall", "-Wextra", "-Werror", "-o", program, source, "-lnats")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%s: %w\n%s", cmd, err, out)
+		}
+		return program, nil
+	}))
+}
+
+// Start starts the client.
+func (c NATSC) Start(t testing.TB, args ...string) *Process {
+	t.Helper()
+	return start(t, string(c), args...)
 }

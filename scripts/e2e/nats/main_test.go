@@ -1,5 +1,5 @@
-// Package nats tests the NATS listener of the built binary with the Go and JavaScript clients, and compares it with
-// nats-server. Start reading at core_test.go.
+// Package nats tests the NATS listener of the built binary with the Go, JavaScript and C clients, and compares it
+// with nats-server. Start reading at core_test.go.
 package nats
 
 import (
