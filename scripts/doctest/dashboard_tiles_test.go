@@ -23,6 +23,16 @@ func TestDashboardTilesQueryThePresent(t *testing.T) {
 	}
 }
 
+// Grafana's default thresholds would turn a healthy count red from 80.
+func TestDashboardTilesHaveColorsOnlyByTheirOwnThresholds(t *testing.T) {
+	for _, p := range grafana(t).Panels {
+		hasThresholds := len(p.FieldConfig.Defaults.Thresholds.Steps) > 0
+		if p.Type == "stat" && hasThresholds == (p.Options.ColorMode == "none") {
+			t.Errorf("%s has the color mode %q and the thresholds %v", p.Title, p.Options.ColorMode, p.FieldConfig.Defaults.Thresholds)
+		}
+	}
+}
+
 // tiles returns what the dashboard's tiles about the whole cluster show while one instance is selected.
 func (p *prometheus) tiles(instance string) (map[string]string, error) {
 	variables := strings.NewReplacer("$job", "floe", "$instance", instance)

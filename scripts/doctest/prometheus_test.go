@@ -51,8 +51,14 @@ type dashboard struct {
 			Expr    string
 			Instant bool
 		}
-		FieldConfig struct{ Defaults struct{ Unit string } }
-		Datasource  struct{ UID string }
+		FieldConfig struct {
+			Defaults struct {
+				Unit       string
+				Thresholds struct{ Steps []struct{ Color string } }
+			}
+		}
+		Options    struct{ ColorMode string }
+		Datasource struct{ UID string }
 	}
 	Templating struct {
 		List []struct{ Name, Query string }
