@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -12,7 +13,7 @@ import (
 	"floe/scripts/peers"
 )
 
-// Each example program in nats.md must print the block that follows it. The page's first block starts the node.
+// Each Go and JavaScript program in nats.md must print the block that follows it. The page's first block starts the node.
 func TestNATSExamplesPrintDocumentedOutput(t *testing.T) {
 	t.Parallel()
 	node := peers.Node(t)
@@ -76,7 +77,7 @@ func TestNATSExampleConnectsWithTLSAndAToken(t *testing.T) {
 	_, goSection, _ := strings.Cut(page, "\n## Go\n")
 	_, security, _ := strings.Cut(page, "\n## Security\n")
 	blocks := fenced.FindAllStringSubmatch(goSection, 2)
-	connect := strings.Replace(fenced.FindStringSubmatch(security)[2], "127.0.0.1", n.IP, 1)
+	connect := regexp.MustCompile(`\d+\.\d+\.\d+\.\d+`).ReplaceAllString(fenced.FindStringSubmatch(security)[2], n.IP)
 	program := strings.NewReplacer(`nc, err := nats.Connect("127.0.0.1:4222")`, connect, `"log"`, `"log"; "os"`).Replace(blocks[0][2])
 	binary := filepath.Join(certs, "client")
 	if err := os.WriteFile(binary+".go", []byte(program), 0o600); err != nil {
