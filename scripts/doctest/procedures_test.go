@@ -188,6 +188,7 @@ var drilledElsewhere = map[string]sectionList{
 			"install", "replace-rtmgr-in-a-ric", "go-back-to-rtmgr", "upgrade", "updates-and-evictions", "scale",
 			"back-up", "restore", "replace-a-lost-volume", "recover-from-a-lost-majority", "grow-the-volumes", "uninstall",
 			"delete-the-data", "tls", "ice-and-rmr-with-tls", "join-tokens", "release-a-dead-machine", "without-hooks",
+			"check-that-the-policy-is-enforced", "metrics-with-tls",
 			"restore-into-the-volumes",
 		},
 	},

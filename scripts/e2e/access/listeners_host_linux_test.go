@@ -28,7 +28,7 @@ const (
 var places = map[string]string{"loopback": "127.0.0.1", "inside": "10.9.1.7", "outside": "198.51.100.7"}
 
 var ports = map[string]string{
-	"peer": "7400", "http": "7480", "metrics": "7481", "nats": "4222", "nbi": "3800",
+	"peer": "7400", "http": "7480", "metrics": "7481", "nats": "4222", "nats-ws": "4223", "nbi": "3800",
 	"ice": "10000", "ice-ssl": "10001", "ice-ws": "10002", "ice-wss": "10003",
 	"rmr": "4560", "rtg": "4561", "rmr-topics": "4563",
 }
