@@ -134,7 +134,8 @@ func (f *natsFleet) startPeer(ctx context.Context, nodes []nodeConfig) error {
 		}
 		config := fmt.Sprintf("listen: %q\n%s\n", n.nats, tls)
 		if f.webSocket {
-			config += fmt.Sprintf("websocket {listen: %q, no_tls: true}\n", n.natsWS)
+			// nats-server sends a backlog as one frame, and nats.go disconnects at a frame of over 8 times max_payload.
+			config += fmt.Sprintf("websocket {listen: %q, no_tls: true}\nmax_payload: 8MB\n", n.natsWS)
 		}
 		if f.grant {
 			config += peerGrant
