@@ -158,7 +158,7 @@ const (
 // writeFramed writes a line to a WebSocket that has no [conn].
 func writeFramed(w io.Writer, line string, closes bool) error {
 	var e websocket.Encoder
-	e.Data(net.Buffers{[]byte(line)}, uncopiedTLS)
+	e.Data(net.Buffers{[]byte(line)}, uncopied) // a long line is not copied, so nothing is left over
 	if closes {
 		e.Close(false)
 	}

@@ -215,9 +215,12 @@ func (o *output) next() net.Buffers {
 		if o.encoder == nil {
 			o.encoder = encoders.Get().(*encoder)
 		}
-		v, last := o.encode(o.encoder)
-		if o.framing != nil {
-			v = o.framing.frame(v, last, o.uncopied)
+		var v net.Buffers
+		var last bool
+		if o.framing == nil {
+			v, last = o.encode(o.encoder)
+		} else {
+			v, last = o.encodeFrames()
 		}
 		if len(v) > 0 {
 			return v

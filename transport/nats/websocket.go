@@ -75,8 +75,9 @@ type framing struct {
 	malformed atomic.Bool
 
 	// Used only by the writer.
-	encoder *websocket.Encoder // nil between writes, so that an idle connection holds no buffer
-	closed  bool               // the closing frame is encoded
+	encoder  *websocket.Encoder // nil between writes, so that an idle connection holds no buffer
+	unframed net.Buffers        // the rest of what output.encode has returned last
+	closed   bool               // the closing frame is encoded
 }
 
 var frameEncoders = sync.Pool{New: func() any { return new(websocket.Encoder) }}
@@ -109,9 +110,14 @@ func (c *conn) failFraming(err error) {
 	}
 }
 
-// frame returns the frames of the next write: a pending pong, and v. If last is set and v is empty, the closing frame
-// follows. The result is valid until the next call.
-func (f *framing) frame(v net.Buffers, last bool, inPlace int) net.Buffers {
+// encodeFrames is like encode, for a WebSocket. The closing frame follows the last line.
+func (o *output) encodeFrames() (frames net.Buffers, last bool) {
+	f := o.framing
+	if len(f.unframed) == 0 {
+		f.unframed, last = o.encode(o.encoder)
+	}
+	closes := last && len(f.unframed) == 0 && !f.closed
+
 	if f.encoder == nil {
 		f.encoder = frameEncoders.Get().(*websocket.Encoder)
 	}
@@ -121,16 +127,16 @@ func (f *framing) frame(v net.Buffers, last bool, inPlace int) net.Buffers {
 	if payload := f.pong.Swap(nil); payload != nil && !f.closed {
 		e.Pong(*payload)
 	}
-	e.Data(v, inPlace)
-	if last && len(v) == 0 && !f.closed {
+	f.unframed = e.Data(f.unframed, o.uncopied)
+	if closes {
 		f.closed = true
 		e.Close(f.malformed.Load())
 	}
 
-	frames := e.Finish()
+	frames = e.Finish()
 	if len(frames) == 0 {
 		frameEncoders.Put(e)
 		f.encoder = nil
 	}
-	return frames
+	return frames, last
 }

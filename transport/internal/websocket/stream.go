@@ -121,9 +121,14 @@ func (d *Decoder) endControl() {
 	d.control = d.control[:0]
 }
 
-// frameSize limits the frames that an [Encoder] makes. A client sees no byte of a frame until it has all of them, and
-// some libraries refuse large frames.
-const frameSize = 32 << 10
+const (
+	// frameSize limits the frames that an [Encoder] makes. A client sees no byte of a frame until it has all of them, and
+	// some libraries refuse large frames. nats.go allocates a copy of each frame that crosses the end of its read of
+	// 32 KiB, and takes a sixth less CPU time with this size than with that one.
+	frameSize = 8 << 10
+	// maxCopied is how much an Encoder copies before it ends a write. A slow client holds that memory.
+	maxCopied = 128 << 10
+)
 
 // Encoder builds one write of a server. It does no I/O, so the caller can resume a write at any byte. The zero value is
 // ready for use.
@@ -141,27 +146,32 @@ func (e *Encoder) Reset() {
 	e.buf.Reset()
 }
 
-// Data adds binary frames with the bytes of v. Runs of at least inPlace bytes are not copied, and must not change until
-// they are written.
-func (e *Encoder) Data(v net.Buffers, inPlace int) {
+// Data adds binary frames with the bytes of v, and returns those that must wait for the next write. It may modify v.
+// Runs of at least inPlace bytes are not copied, and must not change until they are written.
+func (e *Encoder) Data(v net.Buffers, inPlace int) (rest net.Buffers) {
 	left := 0
 	for _, b := range v {
 		left += len(b)
 	}
 
-	space := 0 // in the current frame
-	for _, b := range v {
-		for len(b) > 0 {
-			if space == 0 {
-				space = min(left, frameSize)
-				left -= space
-				e.header(ws.OpBinary, space)
+	for left > 0 {
+		if e.buf.Len() >= maxCopied {
+			return v
+		}
+		size := min(left, frameSize)
+		left -= size
+		e.header(ws.OpBinary, size)
+
+		for size > 0 {
+			n := min(len(v[0]), size)
+			e.payload(v[0][:n], inPlace)
+			size -= n
+			if v[0] = v[0][n:]; len(v[0]) == 0 {
+				v = v[1:]
 			}
-			n := min(len(b), space)
-			e.payload(b[:n], inPlace)
-			b, space = b[n:], space-n
 		}
 	}
+	return nil
 }
 
 func (e *Encoder) payload(b []byte, inPlace int) {

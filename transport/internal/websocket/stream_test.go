@@ -100,35 +100,45 @@ func FuzzDecoder(f *testing.F) {
 	})
 }
 
-func TestEncoderMakesBoundedFramesAndLeavesLargePayloadsInPlace(t *testing.T) {
-	const inPlace = 2 << 10
+func TestEncoderMakesBoundedFramesAndBoundedCopies(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{})
 	var e Encoder
-	for _, sizes := range [][]int{{}, {1}, {125, 1}, {frameSize}, {frameSize + 1}, {30, 4096, 0, 32, 900_000, 2}} {
+	for _, sizes := range [][]int{{}, {1}, {125, 1}, {frameSize}, {frameSize + 1}, {30, 4096, 0, 32, 900_000, 2, 0}} {
 		var v net.Buffers
 		for _, size := range sizes {
 			b := make([]byte, size)
 			random.Read(b)
 			v = append(v, b)
 		}
-		e.Reset()
-		e.Data(v, inPlace)
 
-		var got []byte
-		for written := bytes.NewReader(bytes.Join(e.Finish(), nil)); written.Len() > 0; {
-			frame, err := ws.ReadFrame(written)
-			if h := frame.Header; err != nil || h.OpCode != ws.OpBinary || !h.Fin || h.Masked || h.Length == 0 || h.Length > frameSize {
-				t.Fatalf("sizes %v: header %+v, error %v", sizes, h, err)
+		for inPlace, mayCopy := range map[int]int{2 << 10: 4 << 10, frameSize + 1: maxCopied + 2*frameSize} {
+			var got []byte
+			for rest := slices.Clone(v); len(rest) > 0; {
+				e.Reset()
+				rest = e.Data(rest, inPlace)
+				got = append(got, payloadOf(t, e.Finish())...)
+				if copied := e.buf.Len(); copied > mayCopy {
+					t.Errorf("sizes %v, in place from %d: copied %d bytes", sizes, inPlace, copied)
+				}
 			}
-			got = append(got, frame.Payload...)
-		}
-		if !bytes.Equal(got, bytes.Join(v, nil)) {
-			t.Errorf("sizes %v: the frames hold other bytes", sizes)
-		}
-		if copied := e.buf.Len(); copied > inPlace {
-			t.Errorf("sizes %v: copied %d bytes", sizes, copied)
+			if !bytes.Equal(got, bytes.Join(v, nil)) {
+				t.Errorf("sizes %v, in place from %d: the frames hold other bytes", sizes, inPlace)
+			}
 		}
 	}
+}
+
+// payloadOf checks that a write consists of complete binary frames, and returns their payload.
+func payloadOf(t *testing.T, write net.Buffers) (payload []byte) {
+	t.Helper()
+	for r := bytes.NewReader(bytes.Join(write, nil)); r.Len() > 0; {
+		frame, err := ws.ReadFrame(r)
+		if h := frame.Header; err != nil || h.OpCode != ws.OpBinary || !h.Fin || h.Masked || h.Length == 0 || h.Length > frameSize {
+			t.Fatalf("header %+v, error %v", h, err)
+		}
+		payload = append(payload, frame.Payload...)
+	}
+	return payload
 }
 
 func TestUpgradeSelectsNoSubprotocolOrExtensionAndKeepsEarlyBytes(t *testing.T) {
