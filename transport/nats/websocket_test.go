@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/syncbuf"
 	"floe/scripts/floetest/virtual"
+	"floe/transport/certs"
 )
 
 const openingRequest = "GET /any HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
@@ -52,6 +54,9 @@ func (s *socketOfPage) Read(b []byte) (int, error) {
 		frame, err := ws.ReadFrame(s.frames)
 		if err != nil {
 			return 0, err
+		}
+		if slices.ContainsFunc(s.control, func(c string) bool { return strings.HasPrefix(c, "close") }) {
+			return 0, fmt.Errorf("the frame %+v follows the closing one", frame.Header)
 		}
 		switch frame.Header.OpCode {
 		case ws.OpBinary:
@@ -175,7 +180,8 @@ func TestWebSocketEndsWithOneClosingFrame(t *testing.T) {
 		}},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			n := start(t, 0)
+			var log syncbuf.Buffer
+			n := startWith(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
 			p := connectPage(t, n.listenWebSocket(), "")
 			p.talk("SUB a 1|PUB a 4|last|", "")
 			virtual.Wait()
@@ -183,12 +189,31 @@ func TestWebSocketEndsWithOneClosingFrame(t *testing.T) {
 
 			p.talk("", "MSG a 1 4|last|"+tt.last+"$")
 			p.wantControl(fmt.Sprint("close ", tt.status))
+			if strings.Contains(log.String(), noWebSocket) {
+				t.Errorf("the log advises WebSocket: %s", log.String())
+			}
 			time.Sleep(2 * linger)
 			if got := n.server.WebSocketStats(); got.BadInput != tt.badInput || got.Open != 0 || n.server.Stats().BadInput != 0 {
 				t.Errorf("counted %+v", got)
 			}
 		})
 	}
+}
+
+func TestWebSocketPingDuringTheWriteOfTheClosingFrameIsNotAnswered(t *testing.T) {
+	memnet.Run(t, "", func(t *testing.T) {
+		o := &output{framing: new(framing), encoder: new(encoder), closing: true}
+		o.client = start(t, 0).server.config.Native.Connect("page", o)
+		defer o.client.Close()
+		if frames, _ := o.encodeFrames(); len(frames) != 1 || string(frames[0]) != "\x88\x02\x03\xe8" {
+			t.Fatalf("got %q, want the closing frame", frames)
+		}
+
+		o.framing.pong.Store(new([]byte("late")))
+		if frames, last := o.encodeFrames(); len(frames) > 0 || !last {
+			t.Errorf("got %q after the closing frame", frames)
+		}
+	})
 }
 
 func TestBadWebSocketFrameSparesEarlierMessagesAndOtherClients(t *testing.T) {
@@ -256,7 +281,7 @@ func TestParseOriginReturnsWhatBrowsersSend(t *testing.T) {
 }
 
 func TestWebSocketSharesTheConnectionLimitsAndTellsARefusedClient(t *testing.T) {
-	for name, config := range map[string]Config{"in all": {MaxConnections: 2}, "per address": {MaxPerAddress: 2}} {
+	for name, config := range map[string]Config{"in all": {MaxConnections: 2, MaxPerAddress: 100}, "per address": {MaxPerAddress: 2}} {
 		memnet.Run(t, name, func(t *testing.T) {
 			n := startWith(t, config)
 			address := n.listenWebSocket()
@@ -396,4 +421,39 @@ func TestWebSocketClientsLearnOnlyWebSocketAddresses(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWebSocketClientInAFloodOfRefusalsGetsNoPlainNATS(t *testing.T) {
+	memnet.Run(t, "", func(t *testing.T) {
+		address := startWith(t, Config{MaxConnections: 1}).listenWebSocket()
+		for range 1 + maxRefusals {
+			memnet.Dial(t, address)
+			virtual.Wait()
+		}
+		if got, _ := io.ReadAll(memnet.Dial(t, address)); len(got) > 0 {
+			t.Errorf("got %q without an upgrade", got)
+		}
+	})
+}
+
+// With TLS, a large message takes several writes, and all of them must precede the closing frame.
+func TestWebSocketOverTLSSendsOneINFOAndItsWholeBacklog(t *testing.T) {
+	memnet.Run(t, "", func(t *testing.T) {
+		ca, err := certs.NewAuthority("test", time.Now(), time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		secure := &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{ca.Cert.Raw}, PrivateKey: ca.Key}}}
+		n := startWith(t, Config{TLS: secure, WebSocket: WebSocketConfig{TLS: secure}})
+		n.do(fsm.SetToken{Token: fsm.Token{Name: "t", Role: fsm.RoleCluster, Hash: fsm.HashToken("t")}})
+		p, _ := upgrade(t, tls.Client(memnet.Dial(t, n.listenWebSocket()), &tls.Config{InsecureSkipVerify: true}), "\r\n")
+		p.info(`"tls_required":true`)
+		p.talk(`CONNECT {"verbose":false,"protocol":1,"auth_token":"t"}|SUB a 1|PING|`, "PONG|")
+
+		payload := strings.Repeat("0123456", 140_000)
+		p.talk(strings.Repeat("PUB a 980000|"+payload+"|", 8), "")
+		p.socket.Conn.Write(maskedFrame(ws.OpClose, ""))
+		p.talk("", strings.Repeat("MSG a 1 980000|"+payload+"|", 8)+"$")
+		p.wantControl("close 1000")
+	})
 }

@@ -64,8 +64,8 @@ var setups = []setup{
 	{name: "own list for ice-wss", ownList: "ice-wss"},
 	{name: "own list for nats-ws", ownList: "nats-ws"},
 	{name: "chart", chart: tlsRecipe, closed: "nats nats-ws ice ice/udp ice-ws ice-ssl ice-wss rmr rmr-topics rtg nbi metrics"},
-	{name: "chart with clients", chart: tlsRecipe + ",nats=true,allowFrom={" + insideRange + "}",
-		closed: "nats-ws ice-ws ice-ssl ice-wss nbi"},
+	{name: "chart with clients", chart: tlsRecipe + ",nats=true,natsWebSocket.enabled=true,allowFrom={" + insideRange + "}",
+		closed: "ice-ws ice-ssl ice-wss nbi"},
 }
 
 // want adapts a cell of the table to the setup.

@@ -70,3 +70,22 @@ func TestSetLimitsChangesOnlyGivenLimits(t *testing.T) {
 		t.Errorf("got %+v from %v, want 3 open, 2 of them from one address", got, g.from)
 	}
 }
+
+func TestSiblingsShareTheLimitButNotTheirCounters(t *testing.T) {
+	first := NewGate(1, 100, hclog.NewNullLogger())
+	second := first.Sibling()
+	admitted, _ := net.Pipe()
+	refused, _ := net.Pipe()
+	defer admitted.Close()
+	if !first.Admit(admitted) || second.Admit(refused) {
+		t.Fatal("want only the first connection admitted")
+	}
+
+	first.Release(admitted)
+	if !second.Admit(admitted) {
+		t.Error("the released place is not free")
+	}
+	if a, b := first.Stats(), second.Stats(); a != (Stats{Accepted: 1}) || b != (Stats{Open: 1, Accepted: 1, Refused: 1}) {
+		t.Errorf("counted %+v and %+v", a, b)
+	}
+}
