@@ -36,6 +36,9 @@ func TestMetricsListenerAnswersChecksOfAnyAddressAndScrapesOfListedOnes(t *testi
 		if got.Code != test.want {
 			t.Errorf("%+v: got %d: %s", test, got.Code, got.Body)
 		}
+		if closes := got.Header().Get("Connection") == "close"; closes != (test.listener == "metrics" && test.from == unlisted) {
+			t.Errorf("%+v: closes the connection = %t", test, closes)
+		}
 		if got.Code == http.StatusForbidden && !strings.Contains(got.Body.String(), "10.2.0.7 may not read the metrics") {
 			t.Errorf("%+v: the refusal does not name the address: %s", test, got.Body)
 		}

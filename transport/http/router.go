@@ -63,14 +63,29 @@ func (rt *router) healthHandler() http.Handler {
 	mux.HandleFunc("/", rt.notFound)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		httpguard.Served(r)
+		if r.URL.Path != "/metrics" { // any address may ask, and must not keep a connection that the API's clients need
+			w.Header().Set("Connection", "close")
+		}
 		mux.ServeHTTP(w, onMetricsListener(r))
 	})
 }
 
-// knownHosts rejects requests whose Host header is not allowed, unless the listener requires authentication.
-func (rt *router) knownHosts(next http.Handler, authenticated func() bool) http.Handler {
+// isHealthCheck reports whether a request is for one of the checks of health and readiness, which name nothing.
+func isHealthCheck(r *http.Request) bool {
+	return slices.Contains([]string{"/healthz", "/readyz", "/readyz/traffic"}, r.URL.Path)
+}
+
+// hasKnownToken reports whether a request carries a secret of the cluster, which no foreign web page knows.
+func (rt *router) hasKnownToken(r *http.Request) bool {
+	secret, _ := bearer(r)
+	_, isKnown := rt.replica.View().Token(secret)
+	return isKnown
+}
+
+// knownHosts rejects requests whose Host header is not allowed, unless they are health checks or authenticated.
+func (rt *router) knownHosts(next http.Handler, authenticated func(*http.Request) bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := httpguard.CheckHost(r, rt.hosts); err != nil && !authenticated() {
+		if err := httpguard.CheckHost(r, rt.hosts); err != nil && !isHealthCheck(r) && !authenticated(r) {
 			httpguard.Served(r)
 			rt.fail(w, r, errorf(api.Forbidden, "%v", err))
 			return

@@ -74,8 +74,8 @@ func New(config Config) *Server {
 	metrics := newMetrics(config.Collectors, rt.scraperPermissions, rt.failures, log)
 	rt.endpoints = endpointTable(s, rt.onlyListed(config.MayScrape, rt.checkScraper(metrics)))
 
-	apiHandler := rt.knownHosts(rt.apiHandler(), func() bool { return config.Cluster.View().HasRights() })
-	healthHandler := rt.knownHosts(rt.healthHandler(), func() bool { return false })
+	apiHandler := rt.knownHosts(rt.apiHandler(), func(*http.Request) bool { return config.Cluster.View().HasRights() })
+	healthHandler := rt.knownHosts(rt.healthHandler(), rt.hasKnownToken)
 	servers := newHTTPServers(apiHandler, healthHandler, config.TLS, log)
 	return &Server{router: rt, streams: &s.events.open, servers: servers, stopStreams: stopStreams}
 }
