@@ -89,8 +89,12 @@ func isOfHiddenLink(v *fsm.View, p *access.Permissions, f api.FailedFile) bool {
 			}
 		}
 	}
-	_, topic, _ := strings.Cut(f.Receiver, "/") // a link that is gone has the name INSTANCE/TOPIC
-	return !p.Allows(access.See, topic) && !p.AllowsRemote(access.See, f.Receiver)
+
+	// A link that is gone has the name INSTANCE/TOPIC.
+	if topic, wasLocal := strings.CutPrefix(f.Receiver, v.Graph.Instance()+"/"); wasLocal {
+		return !p.Allows(access.See, topic)
+	}
+	return !p.AllowsRemote(access.See, f.Receiver)
 }
 
 // replayWarning returns the value of api.FailedFile.ReplayWarning.

@@ -1,6 +1,7 @@
 package http_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -92,6 +93,7 @@ func TestOnlyACallerWithoutAGrantReadsDamagedLines(t *testing.T) {
 
 func TestFailedListHidesTheFilesOfHiddenLinks(t *testing.T) {
 	for _, c := range []struct {
+		instance       string // of another cluster
 		target, token  string
 		linked, listed bool
 	}{
@@ -100,6 +102,8 @@ func TestFailedListHidesTheFilesOfHiddenLinks(t *testing.T) {
 		{target: "secret", token: "operator", linked: true, listed: true},
 		{target: "a.y", token: "team", linked: true, listed: true},
 		{target: "a.y", token: "team", listed: true},
+		{instance: "west", target: "a.y", token: "team"},
+		{instance: "east", target: "far", token: "team", listed: true},
 	} {
 		dir := failed.In(t.TempDir())
 		w, _ := actionFixture(t, dir)
@@ -107,7 +111,7 @@ func TestFailedListHidesTheFilesOfHiddenLinks(t *testing.T) {
 		if c.linked {
 			w.group.Must(fsm.Link{From: "a.x", To: c.target})
 		}
-		line := fmt.Sprintf(`{"topic":"a.x","link":"%s/topic.%s"}`+"\n", w.group.View().Graph.Instance(), c.target)
+		line := fmt.Sprintf(`{"topic":"a.x","link":"%s/topic.%s"}`+"\n", cmp.Or(c.instance, w.group.View().Graph.Instance()), c.target)
 		if err := dir.Append(failed.Kind{Link: true}.Mark(dir.Path("a.x", c.target)), []byte(line)); err != nil {
 			t.Fatal(err)
 		}
