@@ -72,9 +72,22 @@ func (p *printer) reset() {
 	p.ids = 0
 }
 
+// MismatchError reports an event that does not fit its operation. Its text names the operation's interface.
+type MismatchError struct {
+	Operation string
+	Cause     error
+	owner     string
+}
+
+func (e *MismatchError) Error() string {
+	return fmt.Sprintf("the event does not match %s::%s: %v", e.owner, e.Operation, e.Cause)
+}
+
+func (e *MismatchError) Unwrap() error { return e.Cause }
+
 func (p *printer) event(op *operation, encaps []byte) error {
 	if err := p.d.checkEvent(op, encaps); err != nil {
-		return fmt.Errorf("the event does not match %s::%s: %w", op.owner, op.name, err)
+		return &MismatchError{Operation: op.name, Cause: err, owner: op.owner}
 	}
 
 	err := p.parameters(op)
@@ -83,7 +96,7 @@ func (p *printer) event(op *operation, encaps []byte) error {
 		return nil
 	}
 	if err == nil && p.dialect == forPrograms && p.printed < p.d.instances.len {
-		return fmt.Errorf("the event does not match %s::%s: it has a class instance that no value refers to", op.owner, op.name)
+		return &MismatchError{Operation: op.name, Cause: errors.New("it has a class instance that no value refers to"), owner: op.owner}
 	}
 	return err
 }

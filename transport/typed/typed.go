@@ -173,6 +173,9 @@ func forAnyClient(err error) error {
 		return fmt.Errorf("the operation %s is ambiguous: several interfaces define it differently; "+
 			"floe slice show lists them, and floe slice load --interface chooses one", ambiguous.Operation)
 	}
+	if mismatch, ok := errors.AsType[*slice.MismatchError](err); ok {
+		return fmt.Errorf("the event does not match the definition of %s: %w", mismatch.Operation, mismatch.Cause)
+	}
 	return err
 }
 

@@ -352,6 +352,13 @@ func TestLargeResultsReuseBuffersWithoutSharingThem(t *testing.T) {
 	}
 }
 
+func TestMismatchNamesNoInterface(t *testing.T) {
+	s := newNode().load(definitions).Session()
+	if got := convert(&s, "t", "set", encapsulate()); !strings.Contains(got, "does not match the definition of set: a: ") {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestAmbiguousOperationNamesNoInterfaceOrFile(t *testing.T) {
 	s := newNode().load(definitions).Session()
 	small, _ := structs(1, 0)
