@@ -162,8 +162,9 @@ func setAuditDetail(r *http.Request, format string, args ...any) {
 // auditFields returns the key/value pairs of an audit line: the action, the outcome and, on failure, the reason. The
 // outcomes are the same as in the audit lines of replicated changes.
 func (a *requestInfo) auditFields(err error) []any {
+	what := withoutSecret(a.what)
 	if err == nil {
-		return []any{"what", a.what, "outcome", "done"}
+		return []any{"what", what, "outcome", "done"}
 	}
 	failed, outcome := wireError(err), "failed"
 	switch {
@@ -172,5 +173,5 @@ func (a *requestInfo) auditFields(err error) []any {
 	case failed.Kind.Status() < http.StatusInternalServerError:
 		outcome = "refused"
 	}
-	return []any{"what", a.what, "outcome", outcome, "reason", failed.Message}
+	return []any{"what", what, "outcome", outcome, "reason", withoutSecret(failed.Message)}
 }

@@ -23,15 +23,32 @@ func newSecret(join bool) string {
 	return "floe-" + text
 }
 
-// secretForm matches the results of newSecret.
-var secretForm = regexp.MustCompile(`^floe-(join-)?[\w-]{43}$`)
+// secretForm finds a result of newSecret as a word of a text, as in token:SECRET or FLOE_TOKEN=SECRET.
+var secretForm = regexp.MustCompile(`(?:^|[^\w-])(floe-(?:join-)?[\w-]{43})(?:$|[^\w-])`)
+
+// secretIn returns the first word of text that has the form of a secret, or "".
+func secretIn(text string) string {
+	found := secretForm.FindStringSubmatch(text)
+	// All but one secret in a billion have a capital, unlike most long names.
+	if found == nil || found[1] == strings.ToLower(found[1]) {
+		return ""
+	}
+	return found[1]
+}
+
+// withoutSecret returns a text for the audit log.
+func withoutSecret(text string) string {
+	if secret := secretIn(text); secret != "" {
+		return strings.ReplaceAll(text, secret, "(a secret)")
+	}
+	return text
+}
 
 // checkNotSecret returns an error if a secret was given in place of a token's name. The Raft log and the audit log keep
 // names, even those of refused changes. A name that v has already passes, so that it can be removed.
 func checkNotSecret(v *fsm.View, name string) error {
-	secret := strings.TrimSpace(name)
-	hasCapital := secret != strings.ToLower(secret) // like all but one secret in a billion, and unlike most long names
-	if !hasCapital || !secretForm.MatchString(secret) {
+	secret := secretIn(name)
+	if secret == "" {
 		return nil
 	}
 	isNamed := func(t fsm.Token) bool { return t.Name == name }

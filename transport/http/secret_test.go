@@ -24,6 +24,8 @@ func TestSecretInPlaceOfANameIsRefusedBeforeAnyLog(t *testing.T) {
 	for secret, want := range map[string]string{
 		leakedSecret:                           "a secret of the token ci, and it stays valid",
 		leakedSecret + "\r":                    "a secret of the token ci, and it stays valid",
+		"token:" + leakedSecret:                "a secret of the token ci, and it stays valid",
+		"FLOE_TOKEN=" + leakedSecret:           "a secret of the token ci, and it stays valid",
 		"floe-join-" + strings.Repeat("Q", 43): "no token has that secret",
 	} {
 		for _, request := range []string{
@@ -38,6 +40,11 @@ func TestSecretInPlaceOfANameIsRefusedBeforeAnyLog(t *testing.T) {
 				t.Errorf("%s: %s", request, got)
 			}
 		}
+	}
+
+	w.withToken(t, "root", fmt.Sprintf(`POST /v1/remove {"id":%q}`, leakedSecret))
+	if !strings.Contains(audit.String(), "(a secret)") {
+		t.Errorf("the audit log lacks the call:\n%s", &audit)
 	}
 
 	const gossipKey = "YmJiYmJiYmJiYmJiYmJiYg=="
