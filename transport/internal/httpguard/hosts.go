@@ -49,14 +49,16 @@ func overLoopback(r *http.Request) bool {
 }
 
 // CheckPage guards a loopback listener for WebSocket, which a browser lets any web page open. It returns an error unless
-// the host of the page's origin is a loopback address, a name of localhost, or allowed. A page from a file has no host.
+// the host of the page's origin is a loopback address, 0.0.0.0 as development servers print it, a name of localhost, or
+// allowed. A page from a file has no host.
 func CheckPage(origin string, allowed []string) error {
 	host := ""
 	if page, err := url.Parse(origin); err == nil {
 		host = strings.ToLower(page.Hostname())
 	}
 
-	if net.ParseIP(host).IsLoopback() || strings.HasSuffix(host, ".localhost") || isKnownName(host, allowed) {
+	ip := net.ParseIP(host)
+	if ip.IsLoopback() || ip.IsUnspecified() || strings.HasSuffix(host, ".localhost") || isKnownName(host, allowed) {
 		return nil
 	}
 	if host == "" {

@@ -56,7 +56,7 @@ func TestCheckHostGuardsAWildcardListenerOnlyAtLocalhost(t *testing.T) {
 func TestCheckPageAdmitsLoopbackAndAllowedHosts(t *testing.T) {
 	for origin, admitted := range map[string]bool{
 		"http://localhost:5173": true, "https://App.LocalHost": true, "http://127.0.0.2": true, "http://[::1]:80": true,
-		"https://Floe.test.:8443": true, "http://10.0.0.1": true,
+		"https://Floe.test.:8443": true, "http://10.0.0.1": true, "http://0.0.0.0:8000": true,
 		"http://10.0.0.2": false, "http://localhost.other.test": false, "http://127.0.0.1.other.test": false,
 		"http://a.floe.test": false, "http://notlocalhost": false, "null": false, "file://": false, "": false, "http://%": false,
 	} {
