@@ -19,18 +19,21 @@ type Library struct {
 }
 
 // libraries has the libraries that fail on some blocks, by the lang of their CONNECT. All others get every block as it is.
-// That includes nats.py, whose lang is "python3", and NATS.Net, which can be set to read UTF-8.
+// That includes NATS.Net, which can be set to read UTF-8.
 var libraries = map[string]*Library{
 	"java":      {readsText: isASCII, strict: true},
 	"rust":      {readsText: utf8.Valid, strict: true},
 	"python":    {readsText: utf8.Valid}, // nats-core
+	"python3":   {readsText: anyText},    // nats.py
 	"nats.js":   &javaScript,
 	"nats.ws":   &javaScript,
 	"nats.deno": &javaScript,
 }
 
 // javaScript throws when a program reads the headers. In a subscription's callback, that stops the connection's reader.
-var javaScript = Library{readsText: func([]byte) bool { return true }, strict: true}
+var javaScript = Library{readsText: anyText, strict: true}
+
+func anyText([]byte) bool { return true }
 
 // SetLibrary selects the client's library by the lang of its CONNECT.
 func (c *Client) SetLibrary(lang string) { c.library.Store(libraries[lang]) }

@@ -63,6 +63,14 @@ func TestHeaderBlockIsRewrittenOnlyForALibraryThatFailsOnIt(t *testing.T) {
 	}
 }
 
+func TestNatsPyGetsOnlyAMalformedBlockRewritten(t *testing.T) {
+	for block, want := range map[string]string{"xx": "NATS/1.0||", "NATS/1.0|a b: M\xfcnchen||": "NATS/1.0|a b: M\xfcnchen||"} {
+		if got := libraries["python3"].Readable(withCRLF(block), new([]byte)); !bytes.Equal(got, withCRLF(want)) {
+			t.Errorf("%q becomes %q", block, got)
+		}
+	}
+}
+
 func TestReadableAllocatesNothing(t *testing.T) {
 	var scratch []byte
 	for _, text := range []string{"NATS/1.0|site: Bonn||", "NATS/1.0|site: München||"} {
