@@ -49,9 +49,18 @@ func (s *socketOfPage) Write(b []byte) (int, error) {
 	return len(b), err
 }
 
+func (s *socketOfPage) nextFrame() (frame ws.Frame, err error) {
+	if frame.Header, err = ws.ReadHeader(s.frames); err != nil {
+		return frame, err
+	}
+	frame.Payload = make([]byte, frame.Header.Length)
+	_, err = io.ReadFull(s.frames, frame.Payload)
+	return frame, err
+}
+
 func (s *socketOfPage) Read(b []byte) (int, error) {
 	for len(s.payload) == 0 {
-		frame, err := ws.ReadFrame(s.frames)
+		frame, err := s.nextFrame()
 		if err != nil {
 			return 0, err
 		}
@@ -145,7 +154,7 @@ func TestWebSocketPingIsAnsweredOnAnIdleConnection(t *testing.T) {
 		p := connectPage(t, start(t, 0).listenWebSocket(), "")
 		p.socket.Conn.Write(maskedFrame(ws.OpPing, "there?"))
 		p.socket.SetDeadline(time.Now().Add(time.Second))
-		if frame, err := ws.ReadFrame(p.socket.frames); err != nil || frame.Header.OpCode != ws.OpPong || string(frame.Payload) != "there?" {
+		if frame, err := p.socket.nextFrame(); err != nil || frame.Header.OpCode != ws.OpPong || string(frame.Payload) != "there?" {
 			t.Errorf("got %+v, %v", frame, err)
 		}
 	})

@@ -132,11 +132,13 @@ func TestEncoderMakesBoundedFramesAndBoundedCopies(t *testing.T) {
 func payloadOf(t *testing.T, write net.Buffers) (payload []byte) {
 	t.Helper()
 	for r := bytes.NewReader(bytes.Join(write, nil)); r.Len() > 0; {
-		frame, err := ws.ReadFrame(r)
-		if h := frame.Header; err != nil || h.OpCode != ws.OpBinary || !h.Fin || h.Masked || h.Length == 0 || h.Length > frameSize {
+		h, err := ws.ReadHeader(r)
+		complete := err == nil && h.Length <= int64(r.Len())
+		if !complete || h.OpCode != ws.OpBinary || !h.Fin || h.Masked || h.Length == 0 || h.Length > frameSize {
 			t.Fatalf("header %+v, error %v", h, err)
 		}
-		payload = append(payload, frame.Payload...)
+		b, _ := io.ReadAll(io.LimitReader(r, h.Length))
+		payload = append(payload, b...)
 	}
 	return payload
 }
