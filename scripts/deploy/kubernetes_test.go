@@ -346,6 +346,7 @@ func testClosingIce(t *testing.T, n *namespace) {
 	install := n.createTLSSecrets()
 	n.mustShell(install + " --set 'allowFrom={" + anyAddress + "}'")
 	n.awaitVoters(3)
+	n.startIce() // the status mentions the closed port only if there is a subscriber
 
 	withOwnValues := strings.Replace(install, "helm install", "helm upgrade", 1)
 	before := n.pods()
