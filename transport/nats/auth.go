@@ -33,7 +33,7 @@ func (c *conn) admit(token string) bool {
 	c.access = c.server.authorizer.Open(credentials, c.secure)
 	admitted := c.authorize() == ""
 	c.admitted = admitted
-	c.schedule(&c.ping, pingInterval, c.keepAlive)
+	c.schedule(&c.ping, c.listener.pingInterval, c.keepAlive)
 	c.mu.Unlock()
 	c.unwatch = c.access.Watch(func(*auth.Decision) { c.reauthorize() })
 	return admitted

@@ -22,9 +22,11 @@ import (
 const (
 	// connectTimeout limits the TLS handshake, and the wait for credentials.
 	connectTimeout = 10 * time.Second
-	// A client that leaves maxPings pings unanswered is disconnected as stale.
-	pingInterval = 2 * time.Minute
-	maxPings     = 2
+	pingInterval   = 2 * time.Minute
+	// webSocketPingInterval keeps an idle connection open behind HTTP proxies, which usually end it after a minute.
+	webSocketPingInterval = 30 * time.Second
+	// staleAfter is how long a client may leave the pings unanswered before it is disconnected.
+	staleAfter = 6 * time.Minute
 	// linger is how long a client has to close after its host last received anything. Closing with unread input would
 	// reset the connection and discard the last line.
 	linger = 2 * time.Second
@@ -98,7 +100,7 @@ func newConn(s *Server, l *listener, id uint64, tcp, nc net.Conn) *conn {
 
 // serve reads and executes operations until the connection closes.
 func (c *conn) serve() {
-	first := pingInterval
+	first := c.listener.pingInterval
 	if c.server.authRequired(c.server.config.Cluster.View()) {
 		first = connectTimeout
 	}
@@ -220,12 +222,12 @@ func (c *conn) awaitSpace(hasSpace bool) {
 func (c *conn) keepAlive() {
 	c.mu.Lock()
 	admitted := c.admitted
-	c.schedule(&c.ping, pingInterval, c.keepAlive)
+	c.schedule(&c.ping, c.listener.pingInterval, c.keepAlive)
 	c.mu.Unlock()
 	switch {
 	case !admitted && c.server.authRequired(c.server.config.Cluster.View()):
 		c.fail(errAuthTimeout)
-	case c.pings.Add(1) > maxPings:
+	case c.pings.Add(1) > c.listener.maxPings():
 		c.fail(errStale)
 	default:
 		c.out.addUrgent("PING\r\n")
@@ -265,7 +267,7 @@ func (c *conn) finish(last string, within time.Duration) {
 
 func (c *conn) abort() {
 	if clientLeft := c.inputEnded.Load(); !clientLeft {
-		c.client.ReportDisconnect(c.pings.Load() > maxPings)
+		c.client.ReportDisconnect(c.pings.Load() > c.listener.maxPings())
 	}
 	_ = c.tcp.Close() // unblocks the reader and the writer
 	c.client.Close()

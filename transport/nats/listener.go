@@ -5,8 +5,10 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"os"
 	"syscall"
 	"time"
 
@@ -19,7 +21,12 @@ type listener struct {
 	name string // Listener or WebSocketListener
 	gate *socket.Gate
 	tls  *tls.Config // nil for plaintext
+
+	pingInterval time.Duration
 }
+
+// maxPings returns how many pings a client may leave unanswered.
+func (l *listener) maxPings() int32 { return int32(staleAfter/l.pingInterval) - 1 }
 
 func (l *listener) isWebSocket() bool { return l.name == WebSocketListener }
 
@@ -185,6 +192,8 @@ func (s *Server) logFailedHandshake(l *listener, tcp net.Conn, err error) {
 
 	plaintext, isPlaintext := errors.AsType[tls.RecordHeaderError](err)
 	switch {
+	case l.isWebSocket() && errors.Is(err, os.ErrDeadlineExceeded): // a plain client waits for INFO
+		l.gate.BadInput(tcp.RemoteAddr(), fmt.Errorf("%w; a client without WebSocket needs the port of --nats", err))
 	case !isPlaintext || !beginsHTTP(plaintext.RecordHeader[:]):
 		l.gate.BadInput(tcp.RemoteAddr(), err)
 	case l.isWebSocket():

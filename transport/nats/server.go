@@ -113,8 +113,9 @@ func New(config Config) *Server {
 	s.authorizer = &auth.Authorizer{Cluster: config.Cluster, Certificates: config.Certificates, TLS: config.TLS != nil}
 	limit := cmp.Or(config.MaxConnections, DefaultMaxConnections)
 	gate := listen.NewGate(limit, cmp.Or(config.MaxPerAddress, limit), config.Log)
-	s.plain = &listener{name: Listener, gate: gate, tls: config.TLS}
-	s.webSocket = &listener{name: WebSocketListener, gate: gate.Sibling("listener", WebSocketListener), tls: config.WebSocket.TLS}
+	s.plain = &listener{name: Listener, gate: gate, tls: config.TLS, pingInterval: pingInterval}
+	s.webSocket = &listener{name: WebSocketListener, gate: gate.Sibling("listener", WebSocketListener), tls: config.WebSocket.TLS,
+		pingInterval: webSocketPingInterval}
 	for _, l := range []*listener{s.plain, s.webSocket} {
 		l.gate.Refuse = func(tcp net.Conn) { s.refuse(l, tcp) }
 	}

@@ -229,7 +229,7 @@ func TestUnansweredPingsCloseConnection(t *testing.T) {
 		n := start(t, time.Minute)
 		client := n.connect("")
 		for c := range n.server.open() {
-			for range maxPings + 1 {
+			for range 3 {
 				c.keepAlive()
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"unicode"
 
 	"floe/transport/internal/httpguard"
 	"floe/transport/internal/websocket"
@@ -45,6 +46,9 @@ func ParseOrigin(text string) (string, error) {
 	origin := websocket.CanonicalOrigin(text)
 	if _, err := url.Parse(origin); err != nil || origin == "" || strings.Contains(origin, "*") {
 		return "", fmt.Errorf("%q is neither * nor an origin such as https://app.example.com, without a path or wildcard", text)
+	}
+	if strings.ContainsFunc(origin, func(r rune) bool { return r > unicode.MaxASCII }) {
+		return "", fmt.Errorf("%q is not ASCII; write it as a browser's location.origin shows it, with xn--", text)
 	}
 	return origin, nil
 }

@@ -160,6 +160,24 @@ func TestWebSocketPingIsAnsweredOnAnIdleConnection(t *testing.T) {
 	})
 }
 
+func TestSilentPageIsPingedWithinAProxysMinuteAndKeptAsLongAsAPlainClient(t *testing.T) {
+	memnet.Run(t, "", func(t *testing.T) {
+		p := connectPage(t, start(t, 0).listenWebSocket(), "")
+		began := time.Now()
+
+		p.talk("", "PING|")
+		if waited := time.Since(began); waited != 30*time.Second {
+			t.Errorf("the first ping came after %v", waited)
+		}
+
+		began = time.Now() // talk sends an empty frame, which is the page's last sign of life
+		p.talk("", strings.Repeat("PING|", 11)+errStale.line())
+		if waited := time.Since(began); waited != 6*time.Minute {
+			t.Errorf("the page was disconnected after %v", waited)
+		}
+	})
+}
+
 func TestWebSocketEndsWithOneClosingFrame(t *testing.T) {
 	closing := maskedFrame(ws.OpClose, "\x03\xe8")
 	for name, tt := range map[string]struct {
@@ -282,6 +300,7 @@ func TestParseOriginReturnsWhatBrowsersSend(t *testing.T) {
 	for text, want := range map[string]string{
 		"*": "*", "HTTPS://App.example.com:443/": "https://app.example.com", "http://[fd00::1]:8080": "http://[fd00::1]:8080",
 		"": "", "null": "", "app.example.com": "", "https://*.example.com": "", "https://example.com/app": "", "http://a:port": "",
+		"https://bücher.example": "", "https://xn--bcher-kva.example": "https://xn--bcher-kva.example",
 	} {
 		if got, err := ParseOrigin(text); got != want || (err != nil) != (want == "") {
 			t.Errorf("%q: got %q, %v; want %q", text, got, err, want)
@@ -334,7 +353,7 @@ func TestWebSocketNeedsATokenOnceOneExists(t *testing.T) {
 
 func TestWebSocketClientMayPauseInsideAFrameButNotForTheSendTimeout(t *testing.T) {
 	memnet.Run(t, "", func(t *testing.T) {
-		const timeout, messages = 10 * time.Second, 16
+		const timeout, messages = 3 * time.Second, 16 // all before the first ping
 		n := start(t, timeout)
 		address := n.listenWebSocket()
 		slow, stalled, publisher := connectPage(t, address, ""), connectPage(t, address, ""), n.connect("")
@@ -364,6 +383,7 @@ func TestUnfinishedWebSocketHandshakeEnds(t *testing.T) {
 	}{
 		"health check":      {},
 		"stalled request":   {sends: openingRequest, staysOpen: true, reasonLogged: "timeout"},
+		"waiting for INFO":  {staysOpen: true, reasonLogged: "needs the port of --nats"},
 		"plain NATS":        {sends: "CONNECT {}\r\n", reasonLogged: "opening request"},
 		"endless request":   {sends: openingRequest + strings.Repeat("X: y\r\n", 4000), reasonLogged: "larger than"},
 		"plaintext for TLS": {config: secure, sends: openingRequest, reasonLogged: plainWebSocket},
