@@ -22,7 +22,7 @@ func TestChartWithoutTLSRefusesUntilClientNamespacesAreNamed(t *testing.T) {
 	const own, anywhere = "--set 'clientNamespaces={ricplt}'", "--set 'clientNamespaces={*}'"
 
 	for flags, waysOn := range map[string][]string{
-		"":                                 {own, anywhere, "--set 'clientNamespaces={apps,monitoring}'"},
+		"":                                 {own, anywhere, "--set 'clientNamespaces={apps,monitoring}'", "HTTP clients (7480)"},
 		"--is-upgrade":                     {own, anywhere},
 		"--set clientNamespaces=null":      {own, anywhere},
 		"--set allowFrom={10.1.0.0/16}":    {own, anywhere},

@@ -79,7 +79,8 @@ func (n *namespace) rtmgrPage(heading string) *manual {
 	n.t.Helper()
 	page := n.page(heading)
 	page.exports += "export PODS=" + anyAddress + "\n"
-	edits := strings.NewReplacer("-n ricplt", "-n "+n.name, "install floe", "install floe --set replicas=1,nats=true")
+	edits := strings.NewReplacer("-n ricplt", "-n "+n.name, "install floe", "install floe --set replicas=1,nats=true",
+		"{--ice=off}", "{--ice=off,--timing=wan}")
 	for i, command := range page.commands {
 		page.commands[i] = edits.Replace(command)
 	}

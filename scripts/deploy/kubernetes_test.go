@@ -370,6 +370,7 @@ func (n *namespace) giveJoinTokens(pods ...string) {
 // testRIC installs one pod with TLS in place of rtmgr, and scales it.
 func testRIC(t *testing.T, n *namespace) {
 	n.replaceRtmgr()
+	n.upgrade("--set 'extraArgs={--timing=wan}'") // opens Ice, whose traffic the further steps count too
 	var rmr *rmrTraffic
 	if n.local {
 		n.must("exec", "floe-0", "--", "floe", "routes", "listeners", "add", isolationIP) // no appmgr knows the requester

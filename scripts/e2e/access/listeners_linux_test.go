@@ -64,6 +64,8 @@ var setups = []setup{
 	{name: "own list for ice-wss", ownList: "ice-wss"},
 	{name: "own list for nats-ws", ownList: "nats-ws"},
 	{name: "chart", chart: tlsRecipe, closed: "nats nats-ws ice ice/udp ice-ws ice-ssl ice-wss rmr rmr-topics rtg nbi metrics"},
+	{name: "chart for RMR alone", closed: "nats nats-ws ice ice/udp ice-ws ice-ssl ice-wss nbi metrics",
+		chart: tlsRecipe + ",allowFrom={" + insideRange + "},extraArgs={--ice=off},metricsFrom={127.0.0.1/32}"},
 	{name: "chart with clients", chart: tlsRecipe + ",nats=true,natsWebSocket.enabled=true,allowFrom={" + insideRange + "}",
 		closed: "ice-ws ice-ssl ice-wss nbi"},
 }

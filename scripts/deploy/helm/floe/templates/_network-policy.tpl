@@ -33,6 +33,7 @@ Argo CD renders an upgrade like an install: a default would cut off the clients 
   (printf "  in others as well:    --set 'clientNamespaces={%s,monitoring}'" (.Values.ric.enabled | ternary "ricxapp" "apps"))
   (printf "  anywhere:             %s" $noPolicy)
   "A NetworkPolicy then admits floe's namespace, and the listed ones to the Ice, NATS, RMR and metrics ports."
+  "HTTP clients (7480) and linked clusters (7400) in other namespaces stay out even if listed: they need a policy of your own."
   "With * there is no policy, and every pod can administer floe unless a policy of your own prevents it.")) }}
 {{- end }}
 

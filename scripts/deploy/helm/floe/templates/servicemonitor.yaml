@@ -1,6 +1,6 @@
 {{- if .Values.serviceMonitor.enabled }}
 {{- if not (or (include "floe.servesMetrics" .) (include "floe.repairs" .)) }}
-{{- fail "with secrets.tls, serviceMonitor.enabled requires the addresses of Prometheus, because the metrics name the topics: add --set 'metricsFrom={CIDR,...}'. If its pods have no range of their own, give the pod network, such as --set 'metricsFrom={10.244.0.0/16}', and limit the namespaces with --set 'clientNamespaces={monitoring,...}'" }}
+{{- fail "with secrets.tls, serviceMonitor.enabled requires the addresses of Prometheus, because the metrics name the topics: add --set 'metricsFrom={CIDR,...}'. If its pods have no range of their own, give the pod network, such as --set 'metricsFrom={10.244.0.0/16}', and list the namespaces of Prometheus and of all clients, such as --set 'clientNamespaces={apps,monitoring}'" }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
