@@ -23,7 +23,7 @@ type whereRoom struct {
 	mayWait bool // for the spool
 }
 
-// offerToAll appends the event to the log that the receivers share if that has room. Otherwise each gets its own copy.
+// offerToAll appends the event to the log that the receivers share if that has room. Otherwise each gets a copy.
 func (w whereRoom) offerToAll(receivers []*Receiver, ev *Event, now int64, b *Burst, t *Traced) {
 	if !slices.ContainsFunc(receivers, (*Receiver).Durable) {
 		offerToAll(receivers, ev, now, b, t)
@@ -58,7 +58,7 @@ func (w whereRoom) admitShared(receivers []*Receiver, ev *Event) error {
 	return w.budget.store.Admit(bytes, w.mayWait)
 }
 
-// offer gives one subscriber or queue group its own copy of the event, if it has room.
+// offer gives one subscriber or queue group a copy of the event, if it has room.
 func (w whereRoom) offer(r *Receiver, ev *Event, now int64, b *Burst, t *Traced) {
 	if !r.Durable() {
 		r.offer(ev, now, b, t)

@@ -59,7 +59,8 @@ func NewGate(max, perAddress int, log hclog.Logger, fields ...any) *Gate {
 // Sibling returns a gate with its own counters and log fields, whose connections count towards the limits of g.
 func (g *Gate) Sibling(fields ...any) *Gate {
 	sibling := &Gate{limits: g.limits}
-	sibling.Logger, sibling.Fields = g.Logger, fields
+	sibling.Logger = g.Logger
+	sibling.Fields = fields
 	return sibling
 }
 

@@ -87,7 +87,9 @@ func (d *Decoder) readHeader(b []byte) []byte {
 	}
 
 	used := d.headerSize - d.parsed.Len() - before
-	d.frame, d.offset, d.headerSize = h, 0, 0
+	d.frame = h
+	d.offset = 0
+	d.headerSize = 0
 	if h.OpCode.IsData() {
 		d.fragmented = !h.Fin
 	} else {
@@ -142,7 +144,8 @@ type Encoder struct {
 // Reset begins a new write. Earlier results of Finish become invalid.
 func (e *Encoder) Reset() {
 	clear(e.pieces)
-	e.pieces, e.cut = e.pieces[:0], 0
+	e.pieces = e.pieces[:0]
+	e.cut = 0
 	e.buf.Reset()
 }
 

@@ -33,7 +33,8 @@ func (n *Node) makeNATS() error {
 		config.WebSocket.HideAddresses = true // they are as unreachable as the address that the flag replaces
 	}
 	if o.encrypted(nats.Listener) {
-		config.TLS, config.Certificates = n.natsTLS(tls.VerifyClientCertIfGiven), n.tls
+		config.Certificates = n.tls
+		config.TLS = n.natsTLS(tls.VerifyClientCertIfGiven)
 		config.WebSocket.TLS = n.natsTLS(tls.NoClientCert)
 	}
 	n.nats = nats.New(config)
