@@ -71,6 +71,15 @@ func TestNatsPyGetsOnlyAMalformedBlockRewritten(t *testing.T) {
 	}
 }
 
+func TestReadableBlockIsNotCopied(t *testing.T) {
+	for _, text := range []string{"NATS/1.0|a: b|!~: \x7f||", "NATS/1.0 503|a: b||"} {
+		block := withCRLF(text)
+		if got := libraries["java"].Readable(block, new([]byte)); &got[0] != &block[0] {
+			t.Errorf("%q was rewritten as %q", block, got)
+		}
+	}
+}
+
 func TestReadableAllocatesNothing(t *testing.T) {
 	var scratch []byte
 	for _, text := range []string{"NATS/1.0|site: Bonn||", "NATS/1.0|site: München||"} {

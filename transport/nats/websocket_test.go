@@ -452,6 +452,32 @@ func TestWebSocketClientsLearnOnlyWebSocketAddresses(t *testing.T) {
 	}
 }
 
+func TestPlainClientsLearnOfNewMembersAlthoughWebSocketAddressesAreHidden(t *testing.T) {
+	memnet.Run(t, "", func(t *testing.T) {
+		n := startWith(t, Config{WebSocket: WebSocketConfig{HideAddresses: true}})
+		plain := n.dial()
+		plain.talk(`CONNECT {"verbose":false,"protocol":1}|PING|`, "PONG|")
+
+		n.do(fsm.SetMember{Member: fsm.Member{ID: "n2", Addresses: map[string][]string{Listener: {"n2:1"}, WebSocketListener: {"n2:2"}}}})
+		plain.info(`"connect_urls":["n2:1"]}`)
+	})
+}
+
+func TestRefusedClientsAreToldAgainAfterAFloodOfSilentOnes(t *testing.T) {
+	memnet.Run(t, "", func(t *testing.T) {
+		address := startWith(t, Config{MaxConnections: 1}).listenWebSocket()
+		connectPage(t, address, "")
+		for range maxRefusals {
+			memnet.Dial(t, address)
+		}
+		time.Sleep(2 * linger)
+
+		refused, _ := upgrade(t, memnet.Dial(t, address), "\r\n")
+		refused.info("")
+		refused.talk("", errConnections.line()+"$")
+	})
+}
+
 func TestWebSocketClientInAFloodOfRefusalsGetsNoPlainNATS(t *testing.T) {
 	memnet.Run(t, "", func(t *testing.T) {
 		address := startWith(t, Config{MaxConnections: 1}).listenWebSocket()
