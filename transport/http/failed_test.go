@@ -10,6 +10,7 @@ import (
 
 	"floe/fsm"
 	"floe/transport/http/api"
+	"floe/transport/ice/proto"
 	"floe/transport/internal/failed"
 )
 
@@ -102,16 +103,19 @@ func TestFailedListHidesTheFilesOfHiddenLinks(t *testing.T) {
 		{target: "secret", token: "operator", linked: true, listed: true},
 		{target: "a.y", token: "team", linked: true, listed: true},
 		{target: "a.y", token: "team", listed: true},
+		{target: "IceStorm/a.y", token: "team", linked: true}, // the name that a removed link to a.y has
 		{instance: "west", target: "a.y", token: "team"},
 		{instance: "east", target: "far", token: "team", listed: true},
 	} {
 		dir := failed.In(t.TempDir())
 		w, _ := actionFixture(t, dir)
-		w.group.Must(fsm.SetMember{Member: fsm.Member{ID: "n1"}}, fsm.CreateTopic{Name: "a.y"})
+		w.group.Must(fsm.SetMember{Member: fsm.Member{ID: "n1"}}, fsm.CreateTopic{Name: "a.y"}, fsm.CreateTopic{Name: "IceStorm/a.y"},
+			fsm.CreateTopic{Name: "a.z"}, fsm.Link{From: "a.x", To: "a.z"})
 		if c.linked {
 			w.group.Must(fsm.Link{From: "a.x", To: c.target})
 		}
-		line := fmt.Sprintf(`{"topic":"a.x","link":"%s/topic.%s"}`+"\n", cmp.Or(c.instance, w.group.View().Graph.Instance()), c.target)
+		identity := proto.Identity{Category: cmp.Or(c.instance, w.group.View().Graph.Instance()), Name: "topic." + c.target}
+		line := fmt.Sprintf(`{"topic":"a.x","link":%q}`+"\n", identity.String())
 		if err := dir.Append(failed.Kind{Link: true}.Mark(dir.Path("a.x", c.target)), []byte(line)); err != nil {
 			t.Fatal(err)
 		}

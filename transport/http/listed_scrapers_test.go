@@ -33,7 +33,7 @@ func TestMetricsListenerAnswersChecksOfAnyAddressAndScrapesOfListedOnes(t *testi
 		r.RemoteAddr = test.from
 
 		got := responseFor(listeners[test.listener], test.token, r)
-		if got.Code != test.want {
+		if got.Code != test.want || got.Body.Len() == 0 {
 			t.Errorf("%+v: got %d: %s", test, got.Code, got.Body)
 		}
 		if closes := got.Header().Get("Connection") == "close"; closes != (test.listener == "metrics" && test.from == unlisted) {

@@ -144,6 +144,9 @@ func TestStatusNamesTheRefusedTLSClients(t *testing.T) {
 		want("")
 		g.admits("wss", "connection", site, from, from)
 		want("host 10.9.9.9: admit your own with ice-wss=10.0.0.0/24,ADDRESS in --allow-from")
+		if got := g.secure.warnings()[0]; strings.Contains(got, "certificate") {
+			t.Errorf("IceSSL properties decide on certificates, but the status says %q", got)
+		}
 		g.admits("wss", "connection", site, from, netAddress("10.9.9.8:1"))
 		want("hosts 10.9.9.8, 10.9.9.9: admit")
 		g.secure.forCertificate(ipOf(from), fmt.Errorf("%w: the remedy", certs.ErrNoCertificate))

@@ -168,3 +168,21 @@ func TestAdvertiseIsValidated(t *testing.T) {
 		}
 	}
 }
+
+func TestIceWebSocketAdmitsOnlyLocalPagesIfItBindsLoopback(t *testing.T) {
+	for bind, onlyLocal := range map[string]bool{"127.0.0.1": true, "0.0.0.0": false} {
+		c := tlsNode()
+		c.Bind = bind
+		c.AllowHosts = []string{"proxy.test"}
+		s, err := openSockets(optionsOf(t, c, "ice-ws", ":0"), "10.0.0.1", nil, newGate(hclog.NewNullLogger()), newPeerCounters())
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.close()
+
+		got := s.ice[0].transport
+		if got.LocalPages != onlyLocal || slices.Contains(got.PageHosts, "proxy.test") != onlyLocal {
+			t.Errorf("bound to %s: %+v", bind, got)
+		}
+	}
+}
