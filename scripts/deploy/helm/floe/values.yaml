@@ -13,7 +13,7 @@ clusterDomain: cluster.local
 # Listen on IPv6 as well as IPv4. Required if the first address of a pod is an IPv6 address.
 ipv6: false
 
-# The namespaces of the clients and of Prometheus. Required without secrets.tls. A NetworkPolicy admits the release's own
+# The namespaces of the clients and of Prometheus. Required without secrets.tls. A NetworkPolicy admits the release's
 # namespace to all ports, and these to the Ice, NATS, RMR and metrics ports; with secrets.tls, also to 7400 and 7480.
 # [] admits no other namespace. ["*"] omits the policy, which federation.serviceType requires.
 clientNamespaces:
