@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -64,13 +65,21 @@ func TestAllowFromRejectsOtherAddresses(t *testing.T) {
 		defer harness.DialFrom(t, "127.0.0.1", "tcp", at).Close()
 		conn := harness.DialFrom(t, outside, "tcp", at)
 		defer conn.Close()
+		refused := "connection"
+		if name == "metrics" { // it must read the request, because its health checks answer any address
+			refused = "scrape"
+			fmt.Fprintf(conn, "GET /metrics HTTP/1.1\r\nHost: %s\r\n\r\n", at)
+			if response, err := io.ReadAll(conn); err != nil || !strings.HasPrefix(string(response), "HTTP/1.1 403 ") {
+				t.Errorf("a scrape from outside: %q, %v, want 403", response, err)
+			}
+		}
 		if _, err := conn.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("%s, from outside: %v, want a closed connection", name, err)
 		}
 		if got, err := harness.Metric(n, "floe_connections_not_allowed_total", fmt.Sprintf("listener=%q", counted)); err != nil || got != 1 {
 			t.Errorf("%s: refused connections = %v, %v, want 1", name, got, err)
 		}
-		n.WaitLog(fmt.Sprintf("[WARN]  floe.access: connection refused by --allow-from: listener=%s peer=%s ", at, conn.LocalAddr()))
+		n.WaitLog(fmt.Sprintf("[WARN]  floe.access: %s refused by --allow-from: listener=%s peer=%s ", refused, at, conn.LocalAddr()))
 		may := at + "  plain, loopback and 198.51.100.0/24, 203.0.113.7/32"
 		if !strings.Contains(text, fmt.Sprintf("%-10s %s\n", name, may)) {
 			t.Errorf("status lacks the allowed addresses of %s: %s", name, text)
