@@ -7,7 +7,7 @@ require (
 	github.com/KimMachineGun/automemlimit v1.0.2 // reads the cgroup memory limit, for the soft limit and the default of --queue-memory
 	github.com/anishathalye/porcupine v1.3.1 // tests: judges recorded histories for linearizability
 	github.com/dustin/go-humanize v1.1.0 // parses and prints sizes
-	github.com/go-json-experiment/json v1.27.2 // encoding/json/v2 for Go 1.26: decodes a request body in one pass
+	github.com/go-json-experiment/json v1.27.2 // encoding/json/v2 for Go 1.26: decodes a request body in one pass, and reads and quotes JSON for Slice
 	github.com/gobwas/ws v1.6.1 // WebSocket handshakes and frames; lets many frames share one write
 	github.com/golang/snappy v1.0.0 // parts of large route tables in the log; small, fast, without dependencies
 	github.com/google/btree v1.1.3 // topics in copy-on-write trees that readers share; memberlist has it anyway

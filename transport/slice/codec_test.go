@@ -182,6 +182,8 @@ var unencodable = [][3]string{
 	{"say", `{"s":"\ud83d"}`, `s: the text has the unpaired surrogate \ud83d`},
 	{"say", `{"s":"\ude00\ud83d"}`, "unpaired surrogate"},
 	{"say", `{"s":"\ud83d\u0041"}`, "unpaired surrogate"},
+	{"say", `{"s":"\ud83d\ude00\\u0041\udc00\n"}`, `s: the text has the unpaired surrogate \udc00,`},
+	{"say", "{\"s\":\"\xff\"}", "s: the text is not UTF-8"},
 	{"say", `{"s":1}`, "s: expected a string, found 1"},
 	{"names", `{"d":{"\ud83d":1}}`, "d: the text has the unpaired surrogate"},
 	{"names", `{"d":{"b":1,"a":1,"\u0061":1,"b":1}}`, `d: "a" is given twice`},

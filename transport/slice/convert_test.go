@@ -28,7 +28,7 @@ var nodeEvents = []struct{ operation, args string }{
 	{"longs", `{"d":{"9223372036854775807":"0","-1":"2"}}`},
 	{"keys", `{"e":{"b":true,"a":false},"b":{"true":"NaN","false":-0.0}}`},
 	{"pairs", `{"d":[{"key":{"x":1,"y":1e-07},"value":"a"}]}`},
-	{"say", `{"s":"\"\\\n\u0001\u003c\u2028ü"}`},
+	{"say", `{"s":"\"\\\n\u0001<>&ü` + "\u2028\u2029" + `"}`},
 	{"blob", `{"b":"` + strings.Repeat("AAEC", 100) + `"}`},
 	{"call", `{"p":"a -o -e 1.1:tcp -h 127.0.0.1 -p 1 -t infinite"}`},
 	{"call", `{"p":null}`},

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/binary"
-	"encoding/json"
-	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"floe/transport/ice/proto"
 )
@@ -24,7 +26,7 @@ type encoder struct {
 	limit   int // of the encapsulation's size
 
 	depth    int
-	unquoted []byte  // the last string that had to be unescaped
+	unquoted []byte  // the last string that was read
 	given    []field // of the open objects
 	keys     keyStack
 	graph
@@ -43,7 +45,7 @@ func (s *Definitions) encode(dst []byte, op *operation, args []byte, dialect dia
 	if len(args) >= math.MaxInt32 {
 		return dst, sizeError("the arguments take 2 GiB or more")
 	}
-	if skipSpace(args, 0) == len(args) {
+	if isBlank(args) {
 		args = emptyObject
 	}
 
@@ -70,7 +72,7 @@ var emptyObject = []byte("{}")
 
 // reset prepares the encoder for another event, and keeps its memory.
 func (e *encoder) reset() {
-	e.doc.text = nil
+	e.doc.setText(nil)
 	e.out = nil
 	e.depth = 0
 	e.given = e.given[:0]
@@ -80,8 +82,8 @@ func (e *encoder) reset() {
 
 func (e *encoder) event(op *operation, args []byte) (err error) {
 	defer catch(&err)
-	if !e.doc.index(args) {
-		return fmt.Errorf("the arguments are not JSON: %w", json.Unmarshal(args, new(json.RawMessage)))
+	if err := e.doc.index(args); err != nil {
+		return err
 	}
 
 	e.encapsulation(op)
@@ -118,18 +120,22 @@ func (e *encoder) expect(v ref, form byte, want string) {
 
 // string returns the value of a string. It is valid until the next call.
 func (e *encoder) string(v ref) []byte {
-	if n := &e.doc.nodes[v]; e.doc.text[n.literalEnd] == '"' {
-		return e.doc.text[n.start+1 : n.literalEnd]
-	}
-
 	quoted := e.doc.source(v)
 	var err error
-	e.unquoted, err = appendUnquoted(slices.Grow(e.unquoted[:0], len(quoted)), quoted[1:len(quoted)-1])
-	if err != nil {
-		e.fail(v, "%v", err)
+	e.unquoted, err = jsontext.AppendUnquote(e.unquoted[:0], quoted)
+	if err == nil {
+		return e.unquoted
 	}
-	return e.unquoted
+
+	// The index has checked the syntax, which leaves two causes.
+	if !utf8.Valid(quoted) {
+		e.fail(v, "the text is not UTF-8")
+	}
+	e.fail(v, "the text has the unpaired surrogate %s, which is half of a character", unicodeEscape.FindString(err.Error()))
+	return nil
 }
+
+var unicodeEscape = regexp.MustCompile(`\\u[[:xdigit:]]{4}`)
 
 func (e *encoder) value(v ref, t *definition) {
 	e.depth++

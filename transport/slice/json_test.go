@@ -24,7 +24,7 @@ func FuzzIndexAgreesWithEncodingJSON(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		const depthOfEncodingJSON = 10_000
 		var doc document
-		valid := doc.index(slices.Clip(text))
+		valid := doc.index(slices.Clone(text)) == nil
 		if valid != json.Valid(text) && len(text) < depthOfEncodingJSON {
 			t.Fatalf("index returns %t for %q", valid, text)
 		}
@@ -60,7 +60,10 @@ func appendCompact(dst []byte, doc *document, v ref) []byte {
 		dst = appendCompact(dst, doc, item)
 		i++
 	}
-	return append(dst, closer(form == formObject))
+	if form == formObject {
+		return append(dst, '}')
+	}
+	return append(dst, ']')
 }
 
 func FuzzStringsAgreeWithEncodingJSON(f *testing.F) {
@@ -71,16 +74,21 @@ func FuzzStringsAgreeWithEncodingJSON(f *testing.F) {
 	f.Add(string(ascii))
 	f.Add("\u0080ü\u2027\u2028\u2029\u202a\ufffd😀")
 
+	defs := mustParse(f, `interface I { void say(string s); }`)
 	f.Fuzz(func(t *testing.T, text string) {
 		if !utf8.ValidString(text) {
 			return
 		}
-		want, _ := json.Marshal(text)
-		if got := appendJSONString(nil, []byte(text)); !bytes.Equal(got, want) {
-			t.Fatalf("got %s, want %s", got, want)
+
+		args, _ := json.Marshal(map[string]string{"s": text})
+		shown, err := defs.JSON("say", mustEncode(t, defs, "say", string(args)))
+		if err != nil {
+			t.Fatal(err)
 		}
-		if got, err := appendUnquoted(nil, want[1:len(want)-1]); string(got) != text {
-			t.Fatalf("%s became %q: %v", want, got, err)
+
+		var got struct{ S string }
+		if err := json.Unmarshal(shown, &got); err != nil || got.S != text {
+			t.Fatalf("%s became %s: %v", args, shown, err)
 		}
 	})
 }

@@ -77,9 +77,9 @@ func TestEncodingAllocatesASmallMultipleOfTheJSON(t *testing.T) {
 		{"ids", "empties", `[{"@ref":0},` + repeat(75_000, `{"@id":%[1]d},`) + "null]", 14, ""},
 		{"keys", "names", "{" + repeat(90_000, `"%[1]x":true,`) + `"":true}`, 8, ""},
 		{"equal names", "tinies", "[{" + joined(170_000, `"b":1`) + "}]", 9, `v[0]: "b" is given twice`},
-		{"deep arrays", "lists", strings.Repeat("[", 500_000) + strings.Repeat("]", 500_000), 7, "v[0][0]: expected an object"},
+		{"deep arrays", "lists", strings.Repeat("[", 500_000) + strings.Repeat("]", 500_000), 7, "v: values are nested more than"},
 		{"deep objects", "link", strings.Repeat(`{"next":`, 110_000) + "null" + strings.Repeat("}", 110_000), 4, "nested more than"},
-		{"open arrays", "lists", strings.Repeat("[", 1<<20), 7, "not JSON"},
+		{"open arrays", "lists", strings.Repeat("[", 1<<20), 7, "v: values are nested more than"},
 	} {
 		args := []byte(`{"v":` + c.value + "}")
 		var err error

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"floe/transport/ice/proto"
 )
 
@@ -329,7 +331,7 @@ func (p *printer) fitting(data []byte) []byte {
 
 func (p *printer) string(text []byte) {
 	if p.json {
-		p.out = appendJSONString(p.out, p.fitting(text))
+		p.out, _ = jsontext.AppendQuote(p.out, p.fitting(text)) // the decoder has checked for UTF-8
 	} else {
 		p.out = strconv.AppendQuote(p.out, string(p.fitting(text)))
 	}

@@ -175,8 +175,8 @@ func parseInteger(text []byte) (n int64, plain, ok bool) {
 }
 
 func cutSign(text []byte) (negative bool, rest []byte) {
-	if sign := byteAt(text, 0); sign == '-' || sign == '+' {
-		return sign == '-', text[1:]
+	if len(text) > 0 && (text[0] == '-' || text[0] == '+') {
+		return text[0] == '-', text[1:]
 	}
 	return false, text
 }
@@ -187,11 +187,14 @@ func parseExponent(text []byte) (exponent int64, ok bool) {
 		return 0, true
 	}
 	negative, digits := cutSign(text[1:])
-	if !bytes.ContainsAny(text[:1], "eE") || skipDigits(digits, 0) != len(digits) {
+	if !bytes.ContainsAny(text[:1], "eE") || len(digits) == 0 {
 		return 0, false
 	}
 
 	for _, c := range digits {
+		if !isDigit(c) {
+			return 0, false
+		}
 		exponent = min(exponent*10+int64(c-'0'), 1<<40)
 	}
 	if negative {
