@@ -19,15 +19,14 @@ import (
 // bench holds the state of one suite while it runs.
 type bench struct {
 	options
-	temp string // holds all data directories; removed on exit
-	// floePath is the floe binary to measure. routingTest is the test binary of package routing, for the lookup rows.
-	floePath, routingTest string
-	sides                 [2]system
-	eventSides            [2]system // replaces sides in the Ice rows that publish events, to apply --floe-flags
-	peer                  string    // name and version of the second side, for the report; may be empty
-	references            string    // servers that have rows of their own, with their versions
-	saved                 *results  // what --out holds for this suite
-	log                   io.Writer // progress messages
+	temp       string // holds all data directories; removed on exit
+	floePath   string // the floe binary to measure
+	sides      [2]system
+	eventSides [2]system // replaces sides in the Ice rows that publish events, to apply --floe-flags
+	peer       string    // name and version of the second side, for the report; may be empty
+	references string    // servers that have rows of their own, with their versions
+	saved      *results  // what --out holds for this suite
+	log        io.Writer // progress messages
 }
 
 // measure runs and reports the selected rows of one or more suites. It builds everything first, so that no compiler
@@ -175,12 +174,12 @@ func (b *bench) roundsOf(r row) int {
 	return b.rounds
 }
 
-// compares reports whether the second side can run a row. A baseline can run every row that measures the floe binary.
+// compares reports whether the second side can run a row. A baseline can run every row that is not unpaired.
 func (b *bench) compares(r row) bool {
 	if r.unpaired {
 		return false
 	}
-	return !r.floeOnly || b.baseline != "" && r.table != lookupTable
+	return !r.floeOnly || b.baseline != ""
 }
 
 // runRow runs all rounds of a row, alternating between the two sides. It stops at the first error.

@@ -133,12 +133,12 @@ func TestOutRefusesAnotherBinaryOrOtherFlags(t *testing.T) {
 }
 
 func TestBaselineRunsRowsThatHaveNoPeer(t *testing.T) {
-	for table, want := range map[*table]string{startTable: "A B", lookupTable: "A"} {
+	for unpaired, want := range map[bool]string{false: "A B", true: "A"} {
 		var order []string
 		b := &bench{options: options{rounds: 1, baseline: "old"}, sides: [2]system{{name: "A"}, {name: "B"}}}
-		b.runRow(t.Context(), row{table: table, floeOnly: true, runner: recorder{order: &order}})
+		b.runRow(t.Context(), row{floeOnly: true, unpaired: unpaired, runner: recorder{order: &order}})
 		if got := strings.Join(order, " "); got != want {
-			t.Errorf("%s: order of sides = %s, want %s", table.title, got, want)
+			t.Errorf("unpaired %t: order of sides = %s, want %s", unpaired, got, want)
 		}
 	}
 }

@@ -1,21 +1,19 @@
 package main
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"time"
 )
 
-// maxQueueDelay is the default length of a bottleneck's queue. Routers commonly buffer 100 to 250 ms. With a shorter
+// maxQueueDelay is the length of a bottleneck's queue. Routers commonly buffer 100 to 250 ms. With a shorter
 // queue, TCP is still repairing the losses of its slow start when a measurement begins.
 const maxQueueDelay = 200 * time.Millisecond
 
 // bottleneck is one direction of the delay line: a queue that sends at a fixed rate, and drops packets while it is full.
 type bottleneck struct {
-	rate   int           // bytes per second; 0 means unlimited
-	queue  time.Duration // 0 means maxQueueDelay
-	idleAt time.Time     // when the last queued packet will have been sent
+	rate   int       // bytes per second; 0 means unlimited
+	idleAt time.Time // when the last queued packet will have been sent
 }
 
 // admit queues a packet and returns when it will have been sent, or reports false if it is dropped.
@@ -24,7 +22,7 @@ func (b *bottleneck) admit(now time.Time, size int) (sent time.Time, ok bool) {
 		return now, true
 	}
 	wait := max(b.idleAt.Sub(now), 0)
-	if wait >= cmp.Or(b.queue, maxQueueDelay) {
+	if wait >= maxQueueDelay {
 		return time.Time{}, false
 	}
 	b.idleAt = now.Add(wait + time.Duration(size)*time.Second/time.Duration(b.rate))
@@ -49,7 +47,6 @@ const (
 	publishPort
 	subscriberPort
 	natsPort
-	bulkPort
 )
 
 func (s site) String() string { return [...]string{"east", "west"}[s] }

@@ -47,12 +47,6 @@ func changesRows(*options) []row {
 		{name: "3 nodes, 1 client at a follower", table: changesTable, runner: changesLoad{clients: 1, follower: true}},
 		{name: "3 nodes, 64 clients at a follower", table: changesTable,
 			runner: changesLoad{clients: 64, follower: true}, targets: asFastAsEtcd[:1]},
-		{name: "64 authenticated clients at a follower", table: changesAuthTable, floeOnly: true,
-			runner:  changesSetting{changesLoad{clients: 64, follower: true, token: true}, changesOpenRate},
-			targets: []target{{metric: keptRate, atLeast: true, limit: 0.95}}},
-		{name: "1 client at the leader, ordinary topics", table: changesPolicyTable, floeOnly: true,
-			runner:  changesSetting{changesLoad{clients: 1, policy: true}, changesPlainRate},
-			targets: []target{{metric: keptRate, atLeast: true, limit: 0.95}}},
 		{name: "10,000 create lines", table: changesScriptTable, runner: changesScript(10_000), floeOnly: true},
 	}
 }
@@ -61,8 +55,6 @@ func changesRows(*options) []row {
 type changesLoad struct {
 	clients  int
 	follower bool // send requests to a follower instead of the leader
-	token    bool // turn floe's authentication on
-	policy   bool // make another topic durable
 }
 
 func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, err error) {
@@ -74,18 +66,6 @@ func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, 
 	defer func() { err = errors.Join(err, f.discard()) }()
 	args := []string{fmt.Sprint("--clients=", l.clients), fmt.Sprint("--time=", secondsToDuration(b.seconds)),
 		fmt.Sprint("--follower=", l.follower), fmt.Sprint("--etcd=", etcd)}
-	if l.policy {
-		if err := addDurableTopic(ctx, f.servers[0]); err != nil {
-			return nil, err
-		}
-	}
-	if l.token {
-		token, err := b.addToken(ctx, f.servers[0].http)
-		if err != nil {
-			return nil, err
-		}
-		args = append(args, "--token="+token)
-	}
 	for _, server := range f.servers {
 		args = append(args, server.http)
 	}

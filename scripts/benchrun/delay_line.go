@@ -1,12 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"runtime"
@@ -37,16 +35,11 @@ const (
 // delayLine describes the line.
 type delayLine struct {
 	roundTrip time.Duration
-	rate      int           // bytes per second in each direction, for all connections together; 0 means unlimited
-	backRate  int           // replaces rate from west to east, unless it is 0
-	queue     time.Duration // see bottleneck
-	jitter    time.Duration // the most that is added to a packet's delay; packets keep their order
-	loss      float64       // the share of packets that are dropped at random
-	cubic     bool          // TCP's congestion control is CUBIC instead of BBR
+	rate      int // bytes per second in each direction, for all connections together; 0 means unlimited
 }
 
 func (l delayLine) settings() string {
-	return fmt.Sprintf("%d %d %d %d %d %g %t", l.roundTrip, l.rate, l.backRate, l.queue, l.jitter, l.loss, l.cubic)
+	return fmt.Sprintf("%d %d", l.roundTrip, l.rate)
 }
 
 // with calls f in a new network namespace that has the delay line. Only the sockets and processes that f
@@ -86,7 +79,7 @@ func (l delayLine) with(ctx context.Context, f func() error) (err error) {
 // serveDelayLine sets up the current network namespace, prints "ready", and delays packets until it is killed.
 func serveDelayLine(settings string, stdout io.Writer) error {
 	var l delayLine
-	if _, err := fmt.Sscan(settings, &l.roundTrip, &l.rate, &l.backRate, &l.queue, &l.jitter, &l.loss, &l.cubic); err != nil {
+	if _, err := fmt.Sscan(settings, &l.roundTrip, &l.rate); err != nil {
 		return fmt.Errorf("parse the line's settings: %w", err)
 	}
 	device, err := l.openDevice()
@@ -100,7 +93,7 @@ func serveDelayLine(settings string, stdout io.Writer) error {
 		data [virtioHeaderSize + 1<<16]byte
 	}
 	free := sync.Pool{New: func() any { return new(packet) }}
-	bottlenecks := [2]bottleneck{west: {rate: l.rate, queue: l.queue}, east: {rate: cmp.Or(l.backRate, l.rate), queue: l.queue}}
+	bottlenecks := [2]bottleneck{west: {rate: l.rate}, east: {rate: l.rate}}
 	queues := [2]chan *packet{make(chan *packet, maxPackets), make(chan *packet, maxPackets)}
 	for _, queue := range queues {
 		go func() {
@@ -122,13 +115,13 @@ func serveDelayLine(settings string, stdout io.Writer) error {
 		}
 		to := destinationSite(ip)
 		sent, ok := bottlenecks[to].admit(time.Now(), p.size-virtioHeaderSize)
-		if !ok || rand.Float64() < l.loss {
+		if !ok {
 			free.Put(p)
 			continue
 		}
 		source, destination := (*[4]byte)(ip[12:]), (*[4]byte)(ip[16:])
 		*source, *destination = *destination, *source
-		p.due = sent.Add(l.roundTrip/2 + rand.N(l.jitter+1))
+		p.due = sent.Add(l.roundTrip / 2)
 		queues[to] <- p
 	}
 }
@@ -152,14 +145,10 @@ func (l delayLine) openDevice() (*os.File, error) {
 	if l.rate > 0 {
 		mtu = 1500
 	}
-	congestion := "bbr"
-	if l.cubic {
-		congestion = "cubic"
-	}
 	setup := exec.Command("ip", "-batch", "-")
 	setup.Stdin = strings.NewReader(fmt.Sprintf(
-		"link set lo up\naddress add %s/24 dev line\nlink set line mtu %d txqueuelen %d up\nroute add %s dev line congctl %s\n",
-		nearIP, mtu, maxPackets, farIP, congestion))
+		"link set lo up\naddress add %s/24 dev line\nlink set line mtu %d txqueuelen %d up\nroute add %s dev line congctl bbr\n",
+		nearIP, mtu, maxPackets, farIP))
 	if out, err := setup.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("ip: %w: %s", err, out)
 	}

@@ -1,11 +1,6 @@
 package main
 
-import (
-	"context"
-	"errors"
-	"fmt"
-	"time"
-)
+import "time"
 
 const groupsSuite, groupName = "groups", "workers"
 
@@ -18,16 +13,13 @@ func init() {
 }
 
 const (
-	queueMemory metric = "peak queue memory, MB" // floe_queue_memory_bytes, sampled while the backlog grows
-	goodEvents  metric = "good events/s"         // of a drain
-	goodDelay   metric = "median delay, µs"      // of the good events at a steady rate, from the publisher's call to the worker
+	goodEvents metric = "good events/s"    // of a drain
+	goodDelay  metric = "median delay, µs" // of the good events at a steady rate, from the publisher's call to the worker
 )
 
 var (
 	groupRates    = &table{title: "Queue groups beside JetStream", metrics: []metric{delivered, cpuEvent, peak}}
 	groupFailures = &table{title: "Events that workers refuse", metrics: []metric{goodEvents, goodDelay}}
-	groupBacklog  = &table{title: "A large backlog of a queue group", metrics: []metric{delivered, queueMemory, peak}}
-	groupsIdle    = &table{title: "Idle queue groups", metrics: []metric{idleCPU}}
 )
 
 func groupRows(o *options) []row {
@@ -43,15 +35,13 @@ func groupRows(o *options) []row {
 	}
 	noWorse := []target{{metric: goodEvents, ratio: true, atLeast: true, limit: 1}, {metric: goodDelay, ratio: true, limit: 1}}
 	// JetStream syncs each event, so storing a backlog takes most of the suite's time.
-	length, stored, large := secondsToDuration(2*scale), int(50_000*scale), int(1_000_000*scale)
+	length, stored := secondsToDuration(2*scale), int(50_000*scale)
 	draining := "draining " + groupDigits(int64(stored)) + " events, "
 	return []row{
 		{name: "1 waiting publisher, 1 worker", table: groupRates, targets: times(1), short: true,
-			runner: groupPublishing{natsCluster: one, connections: 1, callers: 1, workers: 1, length: length}},
-		{name: "64 waiting publishers on 1 connection, 4 workers", table: groupRates, targets: times(4),
-			runner: groupPublishing{natsCluster: one, connections: 1, callers: 64, workers: 4, length: length}},
+			runner: groupPublishing{natsCluster: one, connections: 1, workers: 1, length: length}},
 		{name: "64 waiting publishers on 64 connections, 4 workers", table: groupRates, targets: times(4),
-			runner: groupPublishing{natsCluster: one, connections: 64, callers: 1, workers: 4, length: length}},
+			runner: groupPublishing{natsCluster: one, connections: 64, workers: 4, length: length}},
 		{name: "PublishAsync with 4,000 outstanding, 4 workers", table: groupRates, targets: times(4), short: true,
 			runner: groupPublishing{natsCluster: one, outstanding: 4000, workers: 4, length: length}},
 		{name: "jobs of 10 ms, 20 workers with a prefetch of 1", table: groupRates, targets: times(1), short: true,
@@ -59,56 +49,13 @@ func groupRows(o *options) []row {
 				settings: groupSettings{prefetch: 1}}},
 		{name: draining + "1 worker", table: groupRates, targets: drainTargets, short: true,
 			runner: groupDrain{natsCluster: one, workers: 1, good: stored}},
-		{name: draining + "4 workers", table: groupRates, targets: drainTargets,
-			runner: groupDrain{natsCluster: one, workers: 4, good: stored}},
 		{name: draining + "1 worker on another node", table: groupRates, targets: drainTargets,
 			runner: groupDrain{natsCluster: two, workers: 1, good: stored}},
 		// A consumer of JetStream stops at 1,000 unacknowledged events.
 		{name: "beside 1,000 waiting repeats, " + draining + "1 worker", table: groupRates, floeOnly: true, short: true,
 			targets: []target{{metric: delivered, atLeast: true, limit: 0.7, of: []string{draining + "1 worker"}}},
 			runner:  groupDrain{natsCluster: one, workers: 1, good: stored, bad: badEvents{every: 2, limit: 1000}, nakDelay: time.Hour}},
-		{name: "1 % bad events, 4 workers", table: groupFailures, targets: noWorse,
-			runner: groupRefusals{natsCluster: one, every: 100, good: int(20_000 * scale), length: length}},
 		{name: "10 % bad events, 4 workers", table: groupFailures, targets: noWorse, short: true,
 			runner: groupRefusals{natsCluster: one, every: 10, good: int(20_000 * scale), length: length}},
-		{name: "draining " + groupDigits(int64(large)) + " events, 1 worker", table: groupBacklog, floeOnly: true,
-			targets: []target{{metric: queueMemory, limit: 256 << 20 / 1e6}},
-			runner:  groupDrain{natsCluster: one, workers: 1, good: large}},
-		{name: "no groups", table: groupsIdle, floeOnly: true, runner: idleGroups{0, 2 * length}},
-		{name: "1,000 groups, each with a worker", table: groupsIdle, floeOnly: true, runner: idleGroups{1000, 2 * length}},
 	}
-}
-
-// idleGroups measures a node whose groups have each delivered one event.
-type idleGroups struct {
-	groups int
-	length time.Duration
-}
-
-func (l idleGroups) run(ctx context.Context, b *bench, kind system) (sample, error) {
-	var topics []string
-	for i := range l.groups {
-		topics = append(topics, fmt.Sprint("idle.", i))
-	}
-	return natsCluster{nodes: 1}.with(ctx, b, kind, topics, func(f *natsFleet) (sample, error) {
-		if _, err := declareGroups(ctx, b, f, groupSettings{}, topics...); err != nil {
-			return nil, err
-		}
-		conn, err := f.connect(0)
-		pool := &workerPool{sink: new(natsSink)}
-		for i := 0; err == nil && i < len(topics); i++ {
-			err = errors.Join(joinGroup(conn, topics[i], pool), conn.Publish(topics[i], newGroupEvent()))
-		}
-		if err != nil {
-			return nil, err
-		}
-		if _, err := pool.await(ctx, l.groups); err != nil {
-			return nil, err
-		}
-		time.Sleep(l.length / 2) // for the spool to record the deliveries
-		before, errBefore := f.cpu()
-		time.Sleep(l.length)
-		after, errAfter := f.cpu()
-		return sample{idleCPU: (after - before).Seconds() * 1e3 / l.length.Seconds()}, errors.Join(errBefore, errAfter)
-	})
 }

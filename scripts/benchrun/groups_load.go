@@ -85,7 +85,6 @@ func (p *workerPool) medianDelay() float64 {
 type groupPublishing struct {
 	natsCluster
 	connections int
-	callers     int // goroutines that share each connection
 	outstanding int // unless 0, one publisher calls PublishAsync with this limit instead
 	workers     int
 	length      time.Duration
@@ -119,12 +118,10 @@ func (l groupPublishing) addWaitingPublishers(ctx context.Context, f *natsFleet,
 		if err != nil {
 			return err
 		}
-		for range l.callers {
-			c.publishers = append(c.publishers, func() error {
-				_, err := js.Publish(ctx, durableSubject, event)
-				return err
-			})
-		}
+		c.publishers = append(c.publishers, func() error {
+			_, err := js.Publish(ctx, durableSubject, event)
+			return err
+		})
 	}
 	return nil
 }
@@ -165,10 +162,12 @@ type groupDrain struct {
 
 func (l groupDrain) run(ctx context.Context, b *bench, kind system) (sample, error) {
 	return l.withGroup(ctx, b, kind, l.settings, func(f *natsFleet, server groupServer) (sample, error) {
-		memory, err := l.store(ctx, f, server, kind.name != natsPeer)
-		if err != nil {
-			return nil, err
+		for events := range slices.Chunk(l.bad.backlog(l.good), 1000) {
+			if err := server.store(events); err != nil {
+				return nil, err
+			}
 		}
+
 		before, errBefore := f.cpu()
 		begin, pool := time.Now(), &workerPool{job: l.job, nakDelay: l.nakDelay, sink: new(natsSink)}
 		if err := server.startWorkers(f, l.workers, pool); err != nil {
@@ -180,28 +179,10 @@ func (l groupDrain) run(ctx context.Context, b *bench, kind system) (sample, err
 		}
 		after, errAfter := f.cpu()
 		count := float64(l.good)
-		s := sample{delivered: count / end.Sub(begin).Seconds(), cpuEvent: (after - before).Seconds() * 1e6 / count, queueMemory: memory / 1e6}
+		s := sample{delivered: count / end.Sub(begin).Seconds(), cpuEvent: (after - before).Seconds() * 1e6 / count}
 		s[peak], err = memoryOf(f.pids(), "VmHWM")
 		return s, errors.Join(err, errBefore, errAfter)
 	})
-}
-
-// store publishes the backlog, and returns the most memory that floe's queues took meanwhile.
-func (l groupDrain) store(ctx context.Context, f *natsFleet, server groupServer, isFloe bool) (memory float64, err error) {
-	for i, events := range slices.Collect(slices.Chunk(l.bad.backlog(l.good), 1000)) {
-		if err := server.store(events); err != nil {
-			return 0, err
-		}
-		if !isFloe || i%10 != 0 {
-			continue
-		}
-		gauges, err := f.servers[0].gauges(ctx)
-		if err != nil {
-			return 0, err
-		}
-		memory = max(memory, gauges["floe_queue_memory_bytes"])
-	}
-	return memory, nil
 }
 
 // groupRefusals has workers that refuse some events until the server gives up. It takes the rate from a drain. The delay comes

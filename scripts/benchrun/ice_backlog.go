@@ -20,20 +20,11 @@ var backlogTable = &table{title: "Backlogs", metrics: []metric{delivered, keptRa
 
 func backlogRows() []row {
 	withinBudget := target{metric: growth, limit: delivery.DefaultMemory * 3 / 2 / 1_000_000}
-	flow := func(size, bytes int) load {
-		return load{publishers: 1, subscribers: 1, mode: "oneway", size: size, count: bytes / size, seconds: 60}
-	}
-	return []row{
-		{
-			name: "1 GB for a paused subscriber", table: backlogTable, runner: paused{flow(4096, 1e9)}, slow: true,
-			targets: []target{noLoss, withinBudget, {metric: keptRate, atLeast: true, limit: 0.7}},
-		},
-		{
-			name: "0.5 GB for 1,000 stalled subscribers", table: backlogTable, runner: stalled{flow(4096, 5e8), 1000},
-			slow: true, floeOnly: true,
-			targets: []target{noLoss, withinBudget},
-		},
-	}
+	flow := load{publishers: 1, subscribers: 1, mode: "oneway", size: 4096, count: 1_000_000_000 / 4096, seconds: 60}
+	return []row{{
+		name: "1 GB for a paused subscriber", table: backlogTable, runner: paused{flow}, slow: true,
+		targets: []target{noLoss, withinBudget, {metric: keptRate, atLeast: true, limit: 0.7}},
+	}}
 }
 
 // paused adds a second subscriber to a load, and suspends it until the healthy one has received all events.
@@ -69,25 +60,5 @@ func (p paused) run(ctx context.Context, b *bench, kind system) (sample, error) 
 		s[writeRate] = s[delivered] * float64(p.size) / 1e6 // each event for the healthy subscriber joins the backlog
 		s[drainRate] = float64(p.count*p.size) / 1e6 / time.Since(resumed).Seconds()
 		return s, nil
-	})
-}
-
-// stalled adds subscribers that accept a connection each and never read.
-type stalled struct {
-	load
-	others int
-}
-
-func (p stalled) run(ctx context.Context, b *bench, kind system) (sample, error) {
-	return p.withServers(ctx, b, kind, func(f *fleet, healthy subscriberGroup) (sample, error) {
-		crowd, err := newCrowd(f.servers[0])
-		if err != nil {
-			return nil, err
-		}
-		defer crowd.close(ctx)
-		if _, err := crowd.stall(ctx, p.others, "-o"); err != nil {
-			return nil, err
-		}
-		return p.measure(ctx, f, healthy)
 	})
 }

@@ -96,7 +96,7 @@ func (l load) withServers(ctx context.Context, b *bench, kind system,
 	}
 
 	var subscribers subscriberGroup
-	err = l.placement.subscribers.pin(func() (err error) {
+	err = l.placement.clients.pin(func() (err error) {
 		subscribers, err = subscribe(ctx, to, topic, l.mode, l.subscribers, options...)
 		return err
 	})
@@ -126,28 +126,19 @@ func (l load) prepare(ctx context.Context, f *fleet) (*server, string, error) {
 
 // measure publishes, waits until no more events are in flight, and returns the run's sample.
 func (l load) measure(ctx context.Context, f *fleet, subscribers subscriberGroup) (sample, error) {
-	idle, err := memoryOf(f.pids(), "VmRSS")
-	if err != nil {
-		return nil, err
-	}
 	before, err := f.cpu()
 	if err != nil {
 		return nil, err
 	}
 	var out publishResult
-	err = l.placement.publishers.pin(func() (err error) {
+	err = l.placement.clients.pin(func() (err error) {
 		out, err = publish(ctx, f.servers[0], "from", l)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	s, err := l.finish(ctx, f, subscribers, out, before)
-	if err != nil {
-		return nil, err
-	}
-	s[growth] = s[peak] - idle
-	return s, nil
+	return l.finish(ctx, f, subscribers, out, before)
 }
 
 // finish is the part of measure that follows publishing. before is the servers' CPU time at the start of the run.

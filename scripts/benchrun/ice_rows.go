@@ -37,9 +37,7 @@ var (
 	startTable        = &table{title: "Start time", metrics: []metric{replyTime, readyTime}}
 
 	// eventTables are those to whose rows --floe-flags applies.
-	eventTables = []*table{
-		onewayTable, batchTable, latencyTable, burstTable, backlogTable, stalledTable, diskTable,
-	}
+	eventTables = []*table{onewayTable, batchTable, latencyTable, backlogTable, stalledTable}
 )
 
 // iceRows returns all Ice rows in table order. seconds is how long the publishers run.
@@ -47,11 +45,9 @@ func iceRows(seconds float64) []row {
 	var all []row
 	for _, mode := range []string{"oneway", "batch"} {
 		for _, s := range topologies {
-			sizes := []int{16, 256, 4096}
+			sizes := []int{256}
 			if mode == "oneway" && s == oneToOne {
-				sizes = append(sizes, 64<<10)
-			} else if mode == "batch" && s != oneToOne {
-				sizes = []int{256} // batch runs are the longest, and the size changes them alike in every topology
+				sizes = append(sizes, 4096, 64<<10)
 			}
 			for _, size := range sizes {
 				all = append(all, throughputRow(s, mode, size, seconds))
@@ -64,8 +60,7 @@ func iceRows(seconds float64) []row {
 			all = append(all, pacedRow(s, 10000, seconds))
 		}
 	}
-	all = append(all, burstRow(seconds))
-	return slices.Concat(all, backlogRows(), stalledRows(), createRows(), footprintRows(), replayRows(seconds))
+	return slices.Concat(all, backlogRows(), stalledRows(), createRows(), footprintRows())
 }
 
 // topology is an arrangement of publishers, subscribers and a link.
@@ -76,8 +71,7 @@ type topology struct {
 
 var (
 	oneToOne   = topology{1, 1, noLink}
-	fourByFour = topology{4, 4, noLink}
-	topologies = []topology{oneToOne, {1, 8, noLink}, fourByFour, {1, 1, linkInside}, {1, 1, linkSecond}}
+	topologies = []topology{oneToOne, {1, 8, noLink}, {4, 4, noLink}, {1, 1, linkInside}, {1, 1, linkSecond}}
 )
 
 func (s topology) String() string {
@@ -96,12 +90,6 @@ func throughputRow(s topology, mode string, size int, seconds float64) row {
 		t, l.seconds = batchTable, seconds*2 // the last batch may come a second later
 	}
 	targets := []target{{metric: delivered, ratio: true, atLeast: true, limit: 1}, noMoreCPU, noLoss}
-	switch largestBacklog := s == fourByFour && size == 4096; {
-	case largestBacklog && mode == "ordered":
-		targets = append(targets, target{metric: peak, ratio: true, limit: 3})
-	case largestBacklog:
-		targets = append(targets, target{metric: peak, limit: 128})
-	}
 	return row{
 		name: fmt.Sprintf("%s, %s, %s", s, mode, sizeText(size)), table: t, runner: l, targets: targets,
 		short: size == 256 && (s == oneToOne || mode == "oneway" && s.link != linkInside),
@@ -159,10 +147,9 @@ func footprintRows() []row {
 // prepareIce installs Ice and builds the C++ client.
 func (b *bench) prepareIce(ctx context.Context) error {
 	err := errors.Join(b.runTool(ctx, "scripts/install-deps", "ice"), b.runTool(ctx, "scripts/peers/build"))
-	installed := findStorm("")
-	b.sides = [2]system{installed.system("IceStorm"), installed.system("IceStorm")}
+	b.sides = [2]system{iceStorm(), iceStorm()}
 	b.eventSides = b.sides
-	b.peer = "IceStorm " + installed.version
+	b.peer = "IceStorm " + stormVersion()
 	if !b.control {
 		b.sides[0], b.eventSides[0] = floe(b.floePath), floe(b.floePath, strings.Fields(b.floeFlags)...)
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -14,36 +13,23 @@ import (
 	"floe/transport/certs"
 )
 
-// stormRelease is a release of IceStorm.
-type stormRelease struct {
-	bin     string // the directory of its programs; empty if they are on the PATH
-	version string
+// stormVersion runs "icebox --version", which prints only the version number, on stderr.
+func stormVersion() string {
+	out, _ := exec.Command("icebox", "--version").CombinedOutput()
+	return firstWord(string(out))
 }
 
-// findStorm runs "icebox --version", which prints only the version number, on stderr.
-func findStorm(bin string) stormRelease {
-	r := stormRelease{bin: bin}
-	out, _ := exec.Command(r.icebox(), "--version").CombinedOutput()
-	r.version = firstWord(string(out))
-	return r
-}
-
-func (r stormRelease) icebox() string { return filepath.Join(r.bin, "icebox") }
-
-// system returns a system of stock IceStorm servers. They have no message size limit, because IceStorm forwards all
+// iceStorm returns a system of stock IceStorm servers. They have no message size limit, because IceStorm forwards all
 // events that wait for a link in one message, and loses them if the receiver refuses it.
-func (r stormRelease) system(name string, properties ...string) system {
-	path := os.Getenv("PATH")
-	if r.bin != "" {
-		path = r.bin + ":" + path
-	}
+func iceStorm(properties ...string) system {
+	const name = "IceStorm"
 	withSSL := func(files certs.Files) system {
-		return r.system(name, slices.Concat(properties, sslProperties(files))...)
+		return iceStorm(slices.Concat(properties, sslProperties(files))...)
 	}
-	return system{name: name, release: r, withSSL: withSSL, start: func(ctx context.Context, dir string) (*server, error) {
+	return system{name: name, withSSL: withSSL, start: func(ctx context.Context, dir string) (*server, error) {
 		script := filepath.Join("scripts", "peers", "icestorm")
-		args := []string{"PATH=" + path, script, "--until-eof", "--dir", dir, "Ice.MessageSizeMax=0"}
-		c, err := startChild("env", append(args, properties...)...)
+		args := []string{"--until-eof", "--dir", dir, "Ice.MessageSizeMax=0"}
+		c, err := startChild(script, append(args, properties...)...)
 		if err != nil {
 			return nil, err
 		}
@@ -75,13 +61,10 @@ func (s *server) readIceStormOutput(ctx context.Context) error {
 }
 
 // floe returns a system of one-node floe clusters that start with the given additional flags.
-func floe(binary string, flags ...string) system { return floeUnder(nil, binary, flags...) }
-
-// floeUnder is like floe, with a wrapper command that executes the node in its own process.
-func floeUnder(wrapper []string, binary string, flags ...string) system {
+func floe(binary string, flags ...string) system {
 	withSSL := func(files certs.Files) system {
 		ssl := []string{"--ice-tls-ca", files.CA, "--ice-tls-cert", files.Cert, "--ice-tls-key", files.Key}
-		return floeUnder(wrapper, binary, slices.Concat(flags, ssl)...)
+		return floe(binary, slices.Concat(flags, ssl)...)
 	}
 	return system{name: "floe", withSSL: withSSL, start: func(ctx context.Context, dir string) (*server, error) {
 		nodes, err := localNodes(dir, 1, iceSuite)
@@ -91,7 +74,7 @@ func floeUnder(wrapper []string, binary string, flags ...string) system {
 		n := nodes[0]
 		n.id, n.dir = "", dir
 		begin := time.Now()
-		s, err := startServer(n, slices.Concat(wrapper, n.floeCommand(binary, "--log-level", "warn"), flags))
+		s, err := startServer(n, slices.Concat(n.floeCommand(binary, "--log-level", "warn"), flags))
 		if err != nil {
 			return nil, err
 		}

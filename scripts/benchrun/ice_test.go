@@ -17,18 +17,10 @@ func TestIceRowsHaveExpectedTargets(t *testing.T) {
 		{"1 publisher, 1 subscriber, oneway, 64 KiB", []string{"deliveries/s ≥ 1x", "CPU µs/event ≤ 1x", "% lost ≤ 0"}},
 		{"link to a second server, 1,000 events/s", []string{"CPU µs/event ≤ 1x", "% lost ≤ 0", "p99 latency, µs ≤ 1x"}},
 		{"1 GB for a paused subscriber", []string{"% lost ≤ 0", "memory growth, MB ≤ 402", "share of the usual rate ≥ 0.7"}},
-		{
-			"equal load: link to a second server, oneway, 4 KiB",
-			[]string{"p99 latency, µs ≤ 1x", "CPU µs/event ≤ 0.5x", "memory growth, MB ≤ 20", "% lost ≤ 0"},
-		},
-		{
-			"4 publishers, 4 subscribers, oneway, 4 KiB",
-			[]string{"deliveries/s ≥ 1x", "CPU µs/event ≤ 1x", "% lost ≤ 0", "peak memory, MB ≤ 128"},
-		},
 		{"create one topic at a time", nil},
 	}
 	for _, tt := range tests {
-		rows := append(iceRows(1), equalLoadRows(1)...)
+		rows := iceRows(1)
 		i := slices.IndexFunc(rows, func(r row) bool { return r.name == tt.name })
 		if i < 0 {
 			t.Fatalf("%s: no such row", tt.name)

@@ -183,30 +183,3 @@ func throughCommand(ctx context.Context, b *bench, f *natsFleet, payloads [][]by
 		return nil
 	}, os.WriteFile(path, bytes.Join(payloads, []byte("\n")), 0o666)
 }
-
-// singleCalls publishes one event with each call, to one NATS subscriber.
-type singleCalls struct{ size, events int }
-
-func (l singleCalls) run(ctx context.Context, b *bench, kind system) (sample, error) {
-	return onOneNode(ctx, b, func(ctx context.Context, f *natsFleet) (sample, error) {
-		c, event := goClient(ctx, f), api.Publish{Topic: benchTopic, Data: textPayload(l.size)}
-		publish := func() error { return c.Publish(ctx, event) }
-		if kind.name == reference {
-			publish = func() error {
-				body, err := json.Marshal(event)
-				return errors.Join(err, post(ctx, f.servers[0].http, "/v1/events", body))
-			}
-		}
-
-		sink := new(natsSink)
-		if err := countMessages(f, benchTopic, false, sink); err != nil {
-			return nil, err
-		}
-		return measureDeliveries(ctx, f, []*natsSink{sink}, l.events, func() (err error) {
-			for i := 0; i < l.events && err == nil; i++ {
-				err = publish()
-			}
-			return err
-		})
-	})
-}

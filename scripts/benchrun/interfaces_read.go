@@ -18,7 +18,7 @@ import (
 )
 
 // openStream returns the lines of an event stream that follow its confirmation. It lasts until ctx is done.
-func openStream(ctx context.Context, s *server, query string, buffer int) (*bufio.Scanner, error) {
+func openStream(ctx context.Context, s *server, query string) (*bufio.Scanner, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.http+"/v1/events?"+query, nil)
 	if err != nil {
 		return nil, err
@@ -30,7 +30,7 @@ func openStream(ctx context.Context, s *server, query string, buffer int) (*bufi
 	context.AfterFunc(ctx, func() { _ = response.Body.Close() })
 
 	lines := bufio.NewScanner(response.Body)
-	lines.Buffer(make([]byte, buffer), 1<<20)
+	lines.Buffer(make([]byte, 256<<10), 1<<20)
 	if lines.Scan(); response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("GET /v1/events?%s: %s", query, lines.Text())
 	}
@@ -39,7 +39,7 @@ func openStream(ctx context.Context, s *server, query string, buffer int) (*bufi
 
 // countLines counts the lines of an event stream that have a field, until ctx is done.
 func countLines(ctx context.Context, s *server, query, field string, sink *natsSink) error {
-	lines, err := openStream(ctx, s, query, 256<<10)
+	lines, err := openStream(ctx, s, query)
 	if err != nil {
 		return err
 	}
@@ -51,41 +51,6 @@ func countLines(ctx context.Context, s *server, query, field string, sink *natsS
 		}
 	}()
 	return nil
-}
-
-// opening opens streams at one of three nodes, each of a topic of its own. It measures the last eighth.
-type opening struct{ streams int }
-
-func (l opening) run(ctx context.Context, b *bench, kind system) (sample, error) {
-	query := "topic="
-	if kind.name == reference {
-		query = "match="
-	}
-	names := make([]string, l.streams)
-	for i := range names {
-		names[i] = fmt.Sprint("t", i)
-	}
-
-	return natsCluster{nodes: 3}.with(ctx, b, system{name: "floe"}, names, func(f *natsFleet) (sample, error) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		open := func(names []string) (cpu time.Duration, err error) {
-			for _, name := range names {
-				if _, err := openStream(ctx, f.servers[0], query+name, 256); err != nil {
-					return 0, err
-				}
-			}
-			return f.cpu()
-		}
-
-		measured := l.streams / 8
-		before, err := open(names[measured:])
-		if err != nil {
-			return nil, err
-		}
-		after, err := open(names[:measured])
-		return sample{cpuStream: (after - before).Seconds() * 1e6 / float64(measured)}, err
-	})
 }
 
 // manyReaders delivers the events of a NATS publisher to 100 readers.

@@ -44,47 +44,32 @@ func (b *bench) prepareInterfaces(ctx context.Context) error {
 	return nil
 }
 
-const cpuStream metric = "CPU µs/stream" // of all nodes, for opening one
-
 var (
-	openingTable    = &table{title: "Opening HTTP streams by topic, beside those by pattern", metrics: []metric{cpuStream}}
 	publishingTable = &table{title: "Publishing over HTTP, beside a NATS publisher", metrics: []metric{delivered, cpuEvent, loss}}
 	readingTable    = &table{title: "HTTP readers, beside NATS subscribers", metrics: []metric{delivered, cpuEvent, loss}}
 	printingTable   = &table{title: "`floe sub` to a file, beside `nats sub --raw`", metrics: []metric{delivered, loss}}
-	callingTable    = &table{title: "The Go client's `Publish`, beside a bare request", metrics: []metric{delivered, cpuEvent}}
 )
 
 func interfaceRows(o *options) []row {
-	scale, streams := o.seconds, 4000
+	scale := o.seconds
 	if o.short {
-		scale, streams = scale/10, 200
+		scale /= 10
 	}
 	scaled := func(events float64) int { return int(events * scale) }
 	cpuRatio := func(m metric, limit float64) target { return target{metric: m, ratio: true, limit: limit} }
 	rateRatio := func(limit float64) target { return target{metric: delivered, ratio: true, atLeast: true, limit: limit} }
 
-	all := []row{{name: "up to " + counted(streams, "stream") + ", 3 nodes", table: openingTable, short: true, slow: true,
-		targets: []target{cpuRatio(cpuStream, 1.5)}, runner: opening{streams: streams}}}
-
-	for _, size := range []int{256, 4096} {
-		for _, way := range publishingWays {
-			r := row{name: way.name + ", " + sizeText(size), table: publishingTable, short: size == 4096, targets: []target{noLoss},
-				runner: httpPublishing{way: way, size: size, events: scaled(200_000)}}
-			if size == 4096 {
-				r.targets = append(r.targets, cpuRatio(cpuEvent, 12))
-				r.runner = httpPublishing{way: way, size: size, events: scaled(50_000)}
-			}
-			all = append(all, r)
-		}
+	var all []row
+	for _, way := range publishingWays {
+		all = append(all, row{name: way.name + ", 256 B", table: publishingTable, short: true, targets: []target{noLoss},
+			runner: httpPublishing{way: way, size: 256, events: scaled(200_000)}})
 	}
 
 	all = append(all,
 		row{name: "100 readers of a topic, 256 B", table: readingTable, short: true, targets: []target{cpuRatio(cpuEvent, 10), noLoss},
 			runner: manyReaders{query: "topic", size: 256, events: scaled(20_000)}},
 		row{name: "100 readers of a pattern, 256 B", table: readingTable, targets: []target{noLoss},
-			runner: manyReaders{query: "match", size: 256, events: scaled(20_000)}},
-		row{name: "100 readers of a topic, 4 KiB", table: readingTable, targets: []target{noLoss},
-			runner: manyReaders{query: "topic", size: 4096, events: scaled(2_000)}})
+			runner: manyReaders{query: "match", size: 256, events: scaled(20_000)}})
 
 	for _, p := range []printing{
 		{size: 256, events: scaled(200_000)}, {size: 4096, events: scaled(30_000)}, {size: 256, events: scaled(200_000), json: true},
@@ -96,7 +81,5 @@ func interfaceRows(o *options) []row {
 		all = append(all, row{name: name + sizeText(p.size), table: printingTable, short: p.size == 256 && !p.json,
 			targets: []target{rateRatio(1), noLoss}, runner: p})
 	}
-
-	return append(all, row{name: "one event at a time, 256 B", table: callingTable, short: true, targets: []target{rateRatio(0.9)},
-		runner: singleCalls{size: 256, events: scaled(10_000)}})
+	return all
 }

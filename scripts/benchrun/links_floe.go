@@ -63,24 +63,3 @@ func measureLinksWithNATS(ctx context.Context, r *lineRun) (sample, error) {
 	}
 	return r.measureNATS(ctx)
 }
-
-// measureQuietLink measures the latency of one link, and the rate of the saturated links at the same time.
-func measureQuietLink(ctx context.Context, r *lineRun) (sample, error) {
-	if err := plainLink.link(ctx, r); err != nil {
-		return nil, err
-	}
-	const quietSize = 64
-	quietRate := min(50, float64(r.line.rate)/8000)
-	quiet, errQuiet := r.startNATSStream(ctx, []string{quietTopic}, quietSize, quietRate)
-	busy, errBusy := r.startNATSStream(ctx, r.busyTopics(), r.size, max(r.offeredRate(), pacedRate))
-	if err := errors.Join(errBusy, errQuiet); err != nil {
-		return nil, err
-	}
-	s, err := r.steadyState(ctx, func(ctx context.Context) (lap, error) {
-		both, errBusy := busy.nextLap(ctx)
-		latency, errQuiet := quiet.nextLap(ctx)
-		both.p50, both.p99 = latency.p50, latency.p99
-		return both, errors.Join(errBusy, errQuiet)
-	})
-	return sample{p50Millis: s[p50Millis], p99Millis: s[p99Millis], besideRate: s[payloadRate]}, err
-}

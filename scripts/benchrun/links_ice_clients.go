@@ -8,8 +8,7 @@ import (
 
 // These topics exist at both sites.
 const (
-	busyTopic  = "busy" // carries a row's events
-	quietTopic = "quiet"
+	busyTopic  = "busy"  // carries a row's events
 	probeTopic = "probe" // shows that the sites are connected
 )
 
@@ -22,10 +21,10 @@ func (s site) manager() string { return "IceStorm/TopicManager:" + s.endpoint(ne
 // siteSubscriber is an icepeer that has subscribed at a site.
 type siteSubscriber struct{ *child }
 
-func (r *lineRun) subscribe(ctx context.Context, at site, topic, mode string, flags ...string) (siteSubscriber, error) {
-	args := []string{"subscribe", "--manager", at.manager(), "--topic-endpoints", at.endpoint(nearIP, clientPort),
-		"--topic", topic, "--mode", mode, "--print", "summary", "--until-eof"}
-	c, err := r.start(icepeer, append(args, flags...)...)
+// subscribe starts a oneway subscriber of busyTopic in the west.
+func (r *lineRun) subscribe(ctx context.Context) (siteSubscriber, error) {
+	c, err := r.start(icepeer, "subscribe", "--manager", west.manager(), "--topic-endpoints", west.endpoint(nearIP, clientPort),
+		"--topic", busyTopic, "--mode", "oneway", "--print", "summary", "--until-eof")
 	if err == nil {
 		_, err = c.waitLine(ctx, "ready")
 	}
@@ -40,7 +39,7 @@ func (s siteSubscriber) nextLap(ctx context.Context) (lap, error) {
 	if f["dup"] > 0 || f["inversions"] > 0 {
 		return lap{}, fmt.Errorf("events arrived twice or out of order: %s", line)
 	}
-	return lap{events: f["count"], missing: f["gaps"], seconds: f["seconds"], p50: f["p50"] / 1e6, p99: f["p99"] / 1e6}, err
+	return lap{events: f["count"], missing: f["gaps"], seconds: f["seconds"]}, err
 }
 
 // awaitEvents waits until the subscriber has received count events in all.
@@ -51,19 +50,15 @@ func (s siteSubscriber) awaitEvents(ctx context.Context, count int, limit time.D
 }
 
 // startPublisher publishes in the east. A rate or count of 0 means no limit.
-func (r *lineRun) startPublisher(topic string, rate float64, count int) (*child, error) {
-	mode := "oneway"
-	if rate > pacedRate || count > 0 {
-		mode = "batch"
-	}
-	return r.start(icepeer, "publish", "--manager", east.manager(), "--publisher-kind", "local", "--topic", topic,
-		"--mode", mode, "--batch", fmt.Sprint(publishBatchBytes/r.size), "--size", fmt.Sprint(r.size),
+func (r *lineRun) startPublisher(rate float64, count int) (*child, error) {
+	return r.start(icepeer, "publish", "--manager", east.manager(), "--publisher-kind", "local", "--topic", busyTopic,
+		"--mode", "batch", "--batch", fmt.Sprint(publishBatchBytes/r.size), "--size", fmt.Sprint(r.size),
 		"--rate", fmt.Sprint(rate), "--count", fmt.Sprint(count), "--until-eof")
 }
 
 // publishAll publishes count events, and returns how many seconds that took.
 func (r *lineRun) publishAll(ctx context.Context, rate float64, count int) (float64, error) {
-	c, err := r.startPublisher(busyTopic, rate, count)
+	c, err := r.startPublisher(rate, count)
 	if err != nil {
 		return 0, err
 	}
@@ -74,19 +69,13 @@ func (r *lineRun) publishAll(ctx context.Context, rate float64, count int) (floa
 	return fields(line)["seconds"], err
 }
 
-// startStream subscribes in the west, and publishes in the east until the round ends.
-func (r *lineRun) startStream(ctx context.Context, topic string, rate float64) (siteSubscriber, error) {
-	subscriber, err := r.subscribe(ctx, west, topic, "oneway")
-	if err == nil {
-		_, err = r.startPublisher(topic, rate, 0)
-	}
-	return subscriber, err
-}
-
 // measureLink measures the row's load on the link of busyTopic.
 func (r *lineRun) measureLink(ctx context.Context) (sample, error) {
-	subscriber, err := r.startStream(ctx, busyTopic, r.offeredRate())
+	subscriber, err := r.subscribe(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if _, err := r.startPublisher(r.offeredRate(), 0); err != nil {
 		return nil, err
 	}
 	return r.steadyState(ctx, subscriber.nextLap)

@@ -41,13 +41,6 @@ func (r *lineRun) linkToStorm(ctx context.Context) error {
 	return err
 }
 
-func measureStormStream(ctx context.Context, r *lineRun) (sample, error) {
-	if err := errors.Join(r.startStorm(ctx, east, nearIP), r.linkToStorm(ctx)); err != nil {
-		return nil, err
-	}
-	return r.measureLink(ctx)
-}
-
 func measureFloeToStorm(ctx context.Context, r *lineRun) (sample, error) {
 	from := r.newNode(east, "--link-message-size-max", fmt.Sprint(stormMessageLimit))
 	if err := errors.Join(from.startWithTopics(ctx, false), r.linkToStorm(ctx)); err != nil {
@@ -62,7 +55,7 @@ func measureLosslessStorm(ctx context.Context, r *lineRun) (sample, error) {
 	if err := errors.Join(r.startStorm(ctx, east, nearIP), r.linkToStorm(ctx)); err != nil {
 		return nil, err
 	}
-	subscriber, err := r.subscribe(ctx, west, busyTopic, "oneway")
+	subscriber, err := r.subscribe(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -32,31 +32,19 @@ func (b *bench) prepareLinks(ctx context.Context) error {
 	return errors.Join(errIce, errNATS)
 }
 
-const (
-	payloadRate metric = "payload, MB/s"
-	p50Millis   metric = "median latency, ms"
-	p99Millis   metric = "p99 latency, ms"
-	besideRate  metric = "saturated links, MB/s"
-)
+const payloadRate metric = "payload, MB/s"
 
 const (
 	siteRoundTrip          = 80 * time.Millisecond
-	deepQueue              = 600 * time.Millisecond
 	smallEvent, largeEvent = 256, 4096
 )
 
 var (
-	cleanLine  = delayLine{roundTrip: siteRoundTrip, rate: 8e6}
-	slowLine   = delayLine{roundTrip: siteRoundTrip, rate: 16e3, queue: deepQueue, cubic: true}
-	linkCounts = []int{1, 16}
+	cleanLine = delayLine{roundTrip: siteRoundTrip, rate: 8e6}
 
-	lineMetrics      = []metric{payloadRate, delivered, loss}
-	cleanTable       = &table{title: "Links on a clean line", metrics: lineMetrics}
-	poorTable        = &table{title: "Links on poor lines", metrics: []metric{payloadRate, loss}}
-	fullSpeedTable   = &table{title: "Links at full speed", metrics: lineMetrics}
-	linkLatencyTable = &table{title: "Link latency at 200 events a second", metrics: []metric{p50Millis, p99Millis, loss}}
-	quietLinkTable   = &table{title: "A quiet link beside saturated ones", metrics: []metric{p50Millis, p99Millis, besideRate}}
-	distantTable     = &table{title: "Other traffic at 80 ms and 8 MB/s", metrics: lineMetrics}
+	lineMetrics    = []metric{payloadRate, delivered, loss}
+	cleanTable     = &table{title: "Links on a clean line", metrics: lineMetrics}
+	fullSpeedTable = &table{title: "Links at full speed", metrics: lineMetrics}
 )
 
 // rowGroup makes the rows of one line. Their names start with its prefix.
@@ -83,31 +71,21 @@ func (g rowGroup) row(subject string, size int, measure lineMeasurement, targets
 	}
 }
 
-func (g rowGroup) bareRow() row { return g.row("bare TCP", largeEvent, measureBareTCP) }
-
 // shareOf is the target of carrying at least that share of another row's payload.
 func shareOf(share float64, other row) target {
 	return target{metric: payloadRate, atLeast: true, limit: share, of: []string{other.name}}
 }
 
-// besideTCP returns the rows of one TCP connection, and of links that should carry a share of its payload.
-func (g rowGroup) besideTCP(share float64, counts ...int) []row {
-	rows := []row{g.bareRow()}
-	for _, n := range counts {
-		rows = append(rows, g.withLinks(n).row("floe", largeEvent, measureLinksWithNATS, shareOf(share, rows[0]), noLoss))
-	}
-	return rows
-}
-
 // linksRows returns the rows, each after the rows that its targets refer to.
 func linksRows(*options) []row {
-	return slices.Concat(cleanLineRows(), poorLineRows(), fullSpeedRows(), linkLatencyRows(), distantRows())
+	return slices.Concat(cleanLineRows(), fullSpeedRows())
 }
 
 func cleanLineRows() []row {
 	g := rowGroup{"line", cleanTable, lineLoad{line: cleanLine}}
-	rows := g.besideTCP(0.9, 1, 16, 300)
-	fills := shareOf(0.9, rows[0])
+	bare := g.row("bare TCP", largeEvent, measureBareTCP)
+	fills := shareOf(0.9, bare)
+	rows := []row{bare, g.row("floe", largeEvent, measureLinksWithNATS, fills, noLoss)}
 	for _, v := range []linkVariant{tlsLink, oneAddressLink, durableLink} {
 		rows = append(rows, g.row(string(v), largeEvent, v.measureStream, fills, noLoss))
 	}
@@ -119,29 +97,13 @@ func cleanLineRows() []row {
 		g.row("floe to IceStorm", smallEvent, measureFloeToStorm, shareOf(1, storm), noLoss))
 }
 
-func poorLineRows() []row {
-	group := func(prefix string, line delayLine, bulkTo ...site) rowGroup {
-		return rowGroup{prefix, poorTable, lineLoad{line: line, bulkTo: bulkTo}}
-	}
-	lossy := group("1 % loss", delayLine{roundTrip: siteRoundTrip, rate: 4e6, loss: 0.01})
-	jittery := group("jitter", delayLine{roundTrip: siteRoundTrip, rate: 4e6, jitter: 25 * time.Millisecond})
-	shared := group("upload", delayLine{roundTrip: siteRoundTrip, rate: 2e6, queue: deepQueue, cubic: true}, west)
-	wayBack := group("way back", delayLine{roundTrip: siteRoundTrip, rate: 4e6, backRate: 5e5, cubic: true}, east)
-	far := group("1.5 s", delayLine{roundTrip: 1500 * time.Millisecond, rate: 5e5})
-	far.longer = 3
-	return slices.Concat(lossy.besideTCP(0.9, linkCounts...), jittery.besideTCP(0.9, linkCounts...),
-		shared.besideTCP(0.9, linkCounts...), wayBack.besideTCP(0.7, linkCounts...),
-		[]row{far.withLinks(16).row("floe", largeEvent, measureLinksWithNATS, noLoss)})
-}
-
 func fullSpeedRows() []row {
 	noDelay := rowGroup{"no delay", fullSpeedTable, lineLoad{}}
 	noRate := rowGroup{"no rate", fullSpeedTable, lineLoad{line: delayLine{roundTrip: siteRoundTrip}}}
 	manyTopics := noDelay.withLinks(16)
 	return slices.Concat(
 		noDelay.besideGateway(1.3, smallEvent), noDelay.besideGateway(1.1, largeEvent),
-		manyTopics.besideGateway(1.1, smallEvent), manyTopics.besideGateway(1, largeEvent),
-		noRate.besideGateway(1.2, smallEvent), noRate.besideGateway(1, largeEvent))
+		manyTopics.besideGateway(1.1, smallEvent), noRate.besideGateway(1.2, smallEvent))
 }
 
 // besideGateway returns the rows of nats-server's gateway, and of links that should carry a share of its payload.
@@ -150,28 +112,4 @@ func (g rowGroup) besideGateway(share float64, size int) []row {
 	links := g.row("floe", size, measureLinksWithNATS, shareOf(share, gateway), noLoss)
 	links.unpaired = g.line.roundTrip > 0
 	return []row{gateway, links}
-}
-
-func linkLatencyRows() []row {
-	paced := rowGroup{"latency", linkLatencyTable, lineLoad{line: cleanLine, paced: true}}
-	quiet := rowGroup{"quiet", quietLinkTable, lineLoad{line: cleanLine}}
-	slow := rowGroup{"quiet at 128 kbit/s", quietLinkTable, lineLoad{line: slowLine, links: 16, longer: 2}}
-	roundTrip := milliseconds(siteRoundTrip)
-	prompt := target{metric: p50Millis, limit: 3 * roundTrip}
-	return []row{
-		paced.row("IceStorm", smallEvent, measureStormStream),
-		paced.row("floe", smallEvent, plainLink.measureStream, noLoss, target{metric: p50Millis, limit: roundTrip/2 + 10}),
-		quiet.row("floe", largeEvent, measureQuietLink, prompt),
-		quiet.withLinks(16).row("floe", largeEvent, measureQuietLink, prompt),
-		slow.row("floe", largeEvent, measureQuietLink, target{metric: p50Millis, limit: 6000}),
-	}
-}
-
-func distantRows() []row {
-	g := rowGroup{"distant", distantTable, lineLoad{line: cleanLine}}
-	return []row{
-		g.row("durable oneway subscriber", largeEvent, measureDistantSubscriber, noLoss),
-		g.row("hand-over", largeEvent, measureHandOver, noLoss),
-		g.row("RMR relay", largeEvent, measureDistantRelay, noLoss),
-	}
 }

@@ -10,8 +10,6 @@ import (
 )
 
 const (
-	// pacedRate is the number of events per second in the latency rows.
-	pacedRate = 200
 	// overload is the factor by which a saturating publisher exceeds the line's rate.
 	overload = 1.1
 	// linkSeconds multiplies --seconds for both the warm-up and the measurement, because TCP needs many round trips to settle.
@@ -21,11 +19,8 @@ const (
 // lineLoad is a workload between two sites.
 type lineLoad struct {
 	line    delayLine
-	size    int    // bytes of an event's payload
-	paced   bool   // publish at pacedRate instead of saturating the line
-	links   int    // the number of busy topics; 0 means 1
-	bulkTo  []site // the destinations of other traffic
-	longer  int    // multiplies the warm-up and the measurement, unless it is 0
+	size    int // bytes of an event's payload
+	links   int // the number of busy topics; 0 means 1
 	measure lineMeasurement
 }
 
@@ -43,7 +38,7 @@ type lineRun struct {
 }
 
 func (l lineLoad) run(ctx context.Context, b *bench, _ system) (s sample, err error) {
-	length := secondsToDuration(b.seconds * linkSeconds * float64(max(1, l.longer)))
+	length := secondsToDuration(b.seconds * linkSeconds)
 	r := &lineRun{lineLoad: l, floePath: b.floePath, warmUp: length, length: length}
 	if r.dir, err = os.MkdirTemp(b.temp, "data"); err != nil {
 		return nil, err
@@ -90,13 +85,10 @@ func (r *lineRun) busyTopics() []string {
 	return all
 }
 
-func (r *lineRun) allTopics() []string { return append(r.busyTopics(), quietTopic, probeTopic) }
+func (r *lineRun) allTopics() []string { return append(r.busyTopics(), probeTopic) }
 
 // offeredRate returns the events per second to publish, or 0 for full speed.
 func (r *lineRun) offeredRate() float64 {
-	if r.paced {
-		return pacedRate
-	}
 	return overload * float64(r.line.rate) / float64(r.size)
 }
 
@@ -104,7 +96,6 @@ func (r *lineRun) offeredRate() float64 {
 type lap struct {
 	events, missing float64 // distinct events, and gaps in their numbers
 	seconds         float64 // the time of the arrival
-	p50, p99        float64 // latency since the previous lap, in ms
 }
 
 // lapTimer waits for a subscriber's next event. A measurement thus runs from one arrival to another, so that neither
@@ -113,9 +104,6 @@ type lapTimer func(context.Context) (lap, error)
 
 // steadyState measures what a subscriber receives after the warm-up.
 func (r *lineRun) steadyState(ctx context.Context, next lapTimer) (sample, error) {
-	if err := r.startOtherTraffic(ctx); err != nil {
-		return nil, err
-	}
 	var laps []lap
 	for _, pause := range []time.Duration{0, r.warmUp, r.length} {
 		if err := sleep(ctx, pause); err != nil {
@@ -135,7 +123,6 @@ func (r *lineRun) between(from, to lap) sample {
 	rate := (to.events - from.events) / (to.seconds - from.seconds)
 	return sample{
 		delivered: rate, payloadRate: rate * float64(r.size) / 1e6, loss: 100 * to.missing / (to.events + to.missing),
-		p50Millis: to.p50, p99Millis: to.p99,
 	}
 }
 

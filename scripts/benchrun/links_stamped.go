@@ -7,13 +7,12 @@ import (
 	"errors"
 	"io"
 	"net"
-	"slices"
 	"sync"
 	"time"
 )
 
-// stampSize is the length of the number and the send time that end each message of a stampedStream.
-const stampSize = 16
+// stampSize is the length of the number that ends each message of a stampedStream.
+const stampSize = 8
 
 // maxAhead is how many bytes a publisher at full speed may be ahead of its subscriber. nats-server disconnects a
 // subscriber that is much further behind.
@@ -24,11 +23,10 @@ type stampedStream struct {
 	begin time.Time
 	rate  float64 // per second, or 0 for full speed
 
-	mu        sync.Mutex
-	received  uint64
-	due       []uint64        // for each lane, how many messages were sent up to the last that arrived
-	latencies []time.Duration // since the previous lap
-	waiting   chan lap        // not nil while a lap is requested
+	mu       sync.Mutex
+	received uint64
+	due      []uint64 // for each lane, how many messages were sent up to the last that arrived
+	waiting  chan lap // not nil while a lap is requested
 }
 
 // newStampedStream returns a stream whose messages take the lanes in turn. Only each lane has to keep their order.
@@ -47,7 +45,6 @@ func (s *stampedStream) publish(ctx context.Context, message []byte, send func(l
 			s.awaitArrivals(ctx, int(number)-maxAhead/len(message))
 		}
 		binary.BigEndian.PutUint64(stamp, number)
-		binary.BigEndian.PutUint64(stamp[8:], uint64(time.Since(s.begin)))
 		if send(int(number)%len(s.due), message) != nil {
 			return // nextLap reports that nothing arrives
 		}
@@ -74,10 +71,6 @@ func (s *stampedStream) receive(message []byte) {
 	s.received++
 	number, lanes := binary.BigEndian.Uint64(stamp), uint64(len(s.due))
 	s.due[number%lanes] = number/lanes + 1
-	if s.rate == 0 { // sorting millions would disturb the measurement
-		s.latencies = s.latencies[:0]
-	}
-	s.latencies = append(s.latencies, now-time.Duration(binary.BigEndian.Uint64(stamp[8:])))
 	if s.waiting == nil {
 		return
 	}
@@ -85,13 +78,10 @@ func (s *stampedStream) receive(message []byte) {
 	for _, n := range s.due {
 		due += n
 	}
-	slices.Sort(s.latencies)
 	s.waiting <- lap{
 		events: float64(s.received), missing: float64(due - s.received), seconds: now.Seconds(),
-		p50: milliseconds(s.latencies[len(s.latencies)/2]), p99: milliseconds(s.latencies[len(s.latencies)*99/100]),
 	}
 	s.waiting = nil
-	s.latencies = s.latencies[:0]
 }
 
 // receiveFrom accepts one connection, and reads messages of the given size until it ends or ctx is done.
@@ -127,8 +117,8 @@ func (s *stampedStream) nextLap(ctx context.Context) (lap, error) {
 	}
 }
 
-// measureTCP writes copies of a message to an address, from which they must reach the subscriber's port in the west.
-func (r *lineRun) measureTCP(ctx context.Context, address string, message []byte) (sample, error) {
+// measureBareTCP measures one TCP connection from the east to the west.
+func measureBareTCP(ctx context.Context, r *lineRun) (sample, error) {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -138,22 +128,18 @@ func (r *lineRun) measureTCP(ctx context.Context, address string, message []byte
 		return nil, err
 	}
 	defer l.Close()
-	conn, err := net.DialTimeout("tcp", address, waitTimeout)
+	conn, err := net.DialTimeout("tcp", west.address(farIP, subscriberPort), waitTimeout)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
 	stream := newStampedStream(1, r.offeredRate())
-	clients.Go(func() { stream.receiveFrom(ctx, l, len(message)) })
+	clients.Go(func() { stream.receiveFrom(ctx, l, r.size) })
 	clients.Go(func() {
-		stream.publish(ctx, message, func(_ int, b []byte) error {
+		stream.publish(ctx, make([]byte, r.size), func(_ int, b []byte) error {
 			_, err := conn.Write(b)
 			return err
 		})
 	})
 	return r.steadyState(ctx, stream.nextLap)
-}
-
-func measureBareTCP(ctx context.Context, r *lineRun) (sample, error) {
-	return r.measureTCP(ctx, west.address(farIP, subscriberPort), make([]byte, r.size))
 }

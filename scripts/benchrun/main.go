@@ -30,16 +30,16 @@ import (
 
 const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
                           [--floe FILE] [--baseline FILE] [--list] [BENCHMARK FLAGS]
-       scripts/bench all --out DIR    runs all, in 80 to 110 minutes; skips the rows that DIR already has
+       scripts/bench all --out DIR    runs all, in an hour or more; skips the rows that DIR already has
        scripts/bench render DIR       writes the results in DIR into the tables and charts of the manual
   --short       a smoke test: a few rows, one round, under 90 s
-  --rounds      runs of each row (5; equal, links, rmr and scale 3); two sides alternate, and each round gives a ratio
+  --rounds      runs of each row (5; links, rmr and scale 3); two sides alternate, and each round gives a ratio
   --seconds     how long a publisher or sender runs at full speed (1)
   --rows        only rows whose name matches: 'ordered, 4 KiB', '^start'
   --out         saves each row in DIR/bench-NAME.json as it ends, in place of an earlier result of that row;
                 refuses a DIR with results of another floe binary, another machine or other flags
   --floe        measures this binary instead of building one from the source
-  --baseline    compares with this floe binary instead of the peer; not for scale, growth, outage and ice38
+  --baseline    compares with this floe binary instead of the peer; not for scale, growth and outage
   --list        prints the names of the rows and exits
 A run also says which of the project's goals, its targets, each row reaches. They do not affect the exit code.
 `
@@ -188,7 +188,7 @@ func (o *options) check(rest []string, rows string) error {
 		return fmt.Errorf("--rows: %w", err)
 	case len(rest) > 0:
 		return fmt.Errorf("unexpected argument: %s", rest[0])
-	case o.baseline != "" && slices.Contains([]string{"scale", growthSuite, "outage", ice38Suite}, o.suite):
+	case o.baseline != "" && slices.Contains([]string{"scale", growthSuite, "outage"}, o.suite):
 		return fmt.Errorf("--baseline does not apply to %s", o.suite)
 	case o.rounds < 1 || o.rounds > 99:
 		return fmt.Errorf("--rounds %d: must be from 1 to 99", o.rounds)

@@ -27,8 +27,6 @@ const (
 
 // Metrics of the RMR rows.
 const (
-	perOp        metric = "ns per lookup"
-	allocs       metric = "allocations"                        // per lookup
 	readable     metric = "in use on all nodes, ms"            // from the start of "floe routes load"
 	acked        metric = "acknowledged by an application, ms" // from the same start
 	loadCPU      metric = "CPU ms"                             // CPU time of all nodes for the load; robust on a busy machine

@@ -40,3 +40,15 @@ func (f *natsFleet) grantAccess(ctx context.Context, b *bench) error {
 	_, err = command("access", "default", "deny")
 	return err
 }
+
+// addToken creates a cluster's first token, which turns authentication on.
+func (b *bench) addToken(ctx context.Context, address string) (string, error) {
+	var stderr strings.Builder
+	add := exec.CommandContext(ctx, b.floePath, "token", "add", "bench", "--role", "cluster", "--addr", address)
+	add.Stderr = &stderr
+	token, err := add.Output()
+	if err != nil {
+		return "", fmt.Errorf("floe token add: %w: %s", err, &stderr)
+	}
+	return strings.TrimSpace(string(token)), nil
+}

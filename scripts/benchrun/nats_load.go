@@ -47,7 +47,6 @@ func (l natsLoad) run(ctx context.Context, b *bench, kind system) (sample, error
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		runtime.GC() // the previous run must not affect this one
-		begin := time.Now()
 		sinks := make([]*natsSink, l.subscribers)
 		for i := range sinks {
 			sinks[i] = &natsSink{next: make([]uint32, l.publishers)}
@@ -55,12 +54,7 @@ func (l natsLoad) run(ctx context.Context, b *bench, kind system) (sample, error
 				return nil, err
 			}
 		}
-		subscribing := time.Since(begin)
-		s, err := l.measure(ctx, f, subjects, sinks)
-		if err == nil && l.interest == literals && l.subjects > 1 {
-			s[natsSubscribed] = float64(l.subjects*l.subscribers) / subscribing.Seconds()
-		}
-		return s, err
+		return l.measure(ctx, f, subjects, sinks)
 	})
 }
 

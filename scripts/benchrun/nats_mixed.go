@@ -18,11 +18,9 @@ func mixedRows(scale float64) (all []row) {
 		events                float64
 	}{
 		{one, "1 subscriber", 16, 1, wildcard, 700_000},
-		{one, "1 subscriber", 1000, 1, wildcard, 700_000},
 		{one, "1 subscriber", 100_000, 1, wildcard, 500_000},
 		{one, "8 subscribers", 16, 8, wildcard, 150_000},
 		{two, "2 nodes", 16, 1, wildcard, 500_000},
-		{two, "2 nodes", 1000, 1, wildcard, 500_000},
 		{two, "2 nodes, 8 subscribers", 100_000, 8, wildcard, 120_000},
 		{one, "queue group of 4", 16, 4, queueGroup, 700_000},
 		{one, "a subscription to each", 1000, 1, literals, 700_000},

@@ -12,16 +12,12 @@ func init() {
 	}
 }
 
-const (
-	natsSubscribed metric = "subscriptions/s" // from the first SUB until the server has confirmed the last
-	natsRequests   metric = "requests/s"      // completed requests, sent one at a time
-)
+const natsRequests metric = "requests/s" // completed requests, sent one at a time
 
 var (
 	natsRates = &table{title: "NATS throughput", metrics: []metric{delivered, cpuEvent, loss, peak, cores},
 		noteClientLimit: true}
 	natsLatency = &table{title: "Request and reply", metrics: []metric{natsRequests, p50, p99, cpuEvent}}
-	natsMany    = &table{title: "One subscription to each of many topics", metrics: []metric{natsSubscribed, delivered, cpuEvent, loss, peak}}
 )
 
 // natsLead is the target for every rate, as a multiple of nats-server's. webSocketLead replaces it over WebSocket.
@@ -37,6 +33,9 @@ func natsRows(o *options) []row {
 	far, oneTLS, twoTLS := natsCluster{nodes: 2, far: true}, natsCluster{nodes: 1, tls: true},
 		natsCluster{nodes: 2, tls: true}
 	oneWebSocket := natsCluster{nodes: 1, webSocket: true}
+	type payload struct{ size, events int }
+	small, large := payload{256, 1_000_000}, payload{4096, 150_000}
+
 	var all []row
 	for _, s := range []struct {
 		natsCluster
@@ -54,10 +53,11 @@ func natsRows(o *options) []row {
 		if s.webSocket {
 			rate.limit = webSocketLead
 		}
-		for _, p := range []struct{ size, events int }{{16, 2_000_000}, {256, 1_000_000}, {4096, 150_000}} {
-			if (s.tls || s.webSocket) && p.size == 16 {
-				continue
-			}
+		payloads := []payload{small}
+		if s.webSocket || s.natsCluster == one && s.subscribers == 1 {
+			payloads = append(payloads, large)
+		}
+		for _, p := range payloads {
 			all = append(all, row{
 				name: name + ", " + sizeText(p.size), table: natsRates, short: p.size == 256 && !s.far,
 				targets: []target{rate, noMoreCPU, noLoss},
@@ -72,24 +72,14 @@ func natsRows(o *options) []row {
 	for _, r := range []struct {
 		natsCluster
 		count float64
-	}{{one, 5000}, {two, 3000}, {far, 50}, {oneTLS, 5000}, {twoTLS, 3000}} {
+	}{{one, 5000}, {two, 3000}, {far, 50}, {oneTLS, 5000}} {
 		all = append(all, row{
 			name: "request and reply, " + r.String(), table: natsLatency, short: r.natsCluster == one,
 			targets: []target{ahead(natsRequests), noMoreCPU},
 			runner:  natsRequest{natsCluster: r.natsCluster, size: 256, count: max(int(r.count*scale), 1)},
 		})
 	}
-	all = append(all, durableRows(scale)...)
-	topics := 100_000
-	if o.short {
-		topics = 1000
-	}
-	return append(all, row{
-		name: groupDigits(int64(topics)) + " subscriptions", table: natsMany, short: true,
-		targets: []target{ahead(natsSubscribed), ahead(delivered), noMoreCPU, noLoss},
-		runner: natsLoad{natsCluster: one, publishers: 1, subscribers: 1, subjects: topics, topics: topics, size: 256,
-			events: int(500_000 * scale)},
-	})
+	return append(all, durableRows(scale)...)
 }
 
 func (c natsCluster) String() string { return counted(c.nodes, "node") + c.conditions() }

@@ -22,37 +22,28 @@ var (
 func orderedRows(seconds float64) []row {
 	var all []row
 	for _, s := range topologies {
-		for _, size := range []int{16, 256, 4096} {
-			all = append(all, orderedRow(s, "tcp", size, apart, seconds))
+		all = append(all, orderedRow(s, "tcp", 256, seconds))
+		if s == oneToOne || s.link == linkSecond { // with large events, floe is behind
+			all = append(all, orderedRow(s, "tcp", 4096, seconds))
 		}
-	}
-	for _, size := range []int{256, 4096} {
-		all = append(all, orderedRow(oneToOne, "tcp", size, together, seconds))
 	}
 
 	for _, transport := range []string{"ssl", "ws"} {
-		for _, at := range []placement{apart, together} {
-			for _, size := range []int{256, 4096} {
-				all = append(all, orderedRow(oneToOne, transport, size, at, seconds))
-			}
-		}
+		all = append(all, orderedRow(oneToOne, transport, 256, seconds))
 	}
 	return all
 }
 
-func orderedRow(s topology, transport string, size int, at placement, seconds float64) row {
+func orderedRow(s topology, transport string, size int, seconds float64) row {
 	r := throughputRow(s, "ordered", size, seconds)
 	l := r.runner.(load)
 	l.transport = transport
-	l.placement = at
+	l.placement = apart
 	r.runner = l
 
 	if transport != "tcp" {
 		r.name = fmt.Sprintf("ordered over %s, %s", transport, sizeText(size))
 		r.table = transportTable
-	}
-	if at == together {
-		r.name += ", same core"
 	}
 	return r
 }

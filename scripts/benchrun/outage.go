@@ -82,15 +82,14 @@ func (b *bench) prepareOutage(ctx context.Context) error {
 		return errors.New("root is needed for network namespaces")
 	}
 	err := b.runTool(ctx, "scripts/install-deps", "ice")
-	installed := findStorm("")
-	b.sides, b.peer = [2]system{{name: "floe"}, installed.system("IceStorm")}, "IceStorm "+installed.version
+	b.sides, b.peer = [2]system{{name: "floe"}, iceStorm()}, "IceStorm "+stormVersion()
 	return err
 }
 
 func (f *fault) run(ctx context.Context, b *bench, kind system) (sample, error) {
 	service := floeService
 	if kind.name == b.sides[1].name {
-		service = iceStormService(kind.release)
+		service = iceStormService()
 	}
 	outage, events, err := f.measure(ctx, b, service)
 	if err != nil {

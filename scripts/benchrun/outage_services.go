@@ -69,12 +69,12 @@ const (
 	stormReplicaPort = lab.IcePort + 2
 )
 
-func iceStormService(r stormRelease) outageService {
+func iceStormService() outageService {
 	signal := func(s syscall.Signal) func(*outageCluster, *lab.Node) error {
 		return func(c *outageCluster, n *lab.Node) error { return signalProcess(c.storms[n.Name], s) }
 	}
 	return outageService{
-		publishPort: stormPublishPort, queryLeader: stormLeader, start: r.startReplica,
+		publishPort: stormPublishPort, queryLeader: stormLeader, start: startReplica,
 		kill: signal(syscall.SIGKILL), pause: signal(syscall.SIGSTOP), resume: signal(syscall.SIGCONT),
 	}
 }
@@ -113,7 +113,7 @@ func coordinator(text string, replicas int) (int, error) {
 	return 0, fmt.Errorf("the replicas do not agree on a coordinator:\n%s", text)
 }
 
-func (r stormRelease) startReplica(c *outageCluster, n *lab.Node) error {
+func startReplica(c *outageCluster, n *lab.Node) error {
 	data := filepath.Join(c.Dir(), "storm-"+n.Name)
 	config := data + ".config"
 	if err := errors.Join(os.MkdirAll(data, 0o755), os.WriteFile(config, []byte(stormConfig(c, n, data)), 0o644)); err != nil {
@@ -125,8 +125,8 @@ func (r stormRelease) startReplica(c *outageCluster, n *lab.Node) error {
 	}
 	defer log.Close()
 	var major, minor int
-	fmt.Sscanf(r.version, "%d.%d", &major, &minor) // without a version, icebox cannot be started either
-	cmd := exec.Command(r.icebox(),
+	fmt.Sscanf(stormVersion(), "%d.%d", &major, &minor) // without a version, icebox cannot be started either
+	cmd := exec.Command("icebox",
 		fmt.Sprintf("--IceBox.Service.IceStorm=IceStormService,%d%d:createIceStorm --Ice.Config=%s", major, minor, config))
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{Setsid: true}, syscall.SIGKILL)

@@ -23,12 +23,12 @@ const (
 // others without it.
 var standalone = []string{
 	orderedSuite, graphSuite, queuesSuite,
-	equalSuite, natsSuite, jsonSuite, interfacesSuite, rmrSuite, "scale", linksSuite, groupsSuite, "changes", "outage",
+	natsSuite, jsonSuite, interfacesSuite, rmrSuite, "scale", linksSuite, groupsSuite, "changes", "outage",
 }
 
-// variants matches the rows that repeat another with other sizes or counts. The page has one only if floe is behind in it.
-var variants = regexp.MustCompile(`\b16 B|4 publishers|same core|link within a server, (ordered|batch)|equal load.*4 KiB|` +
-	`subscribers?, TLS|nodes, TLS, 4|10,000 events/s|^(100,000 subjects|1,000 routes|line: floe, \d+ topics|13 nodes|100 applications)`)
+// variants matches the rows that repeat another with more clients, subjects or events, or with TLS.
+// The page has one only if floe is behind in it.
+var variants = regexp.MustCompile(`4 publishers|link within a server, (ordered|batch)|subscribers?, TLS|10,000 events/s|^100,000 subjects`)
 
 // errIncomplete is returned if rows lack results. A page without them could hide where floe is behind.
 var errIncomplete = errors.New("nothing was written, because these rows have no result")

@@ -128,7 +128,7 @@ func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
 
 func TestRenderRefusesMissingRowsAndMixedResults(t *testing.T) {
 	dir, manual := publication(t)
-	if err := os.Remove(resultsPath(dir, "ice38")); err != nil {
+	if err := (&results{}).save(resultsPath(dir, iceSuite)); err != nil {
 		t.Fatal(err)
 	}
 	before := readPages(manual)
@@ -136,7 +136,7 @@ func TestRenderRefusesMissingRowsAndMixedResults(t *testing.T) {
 		t.Errorf("err = %v, want errIncomplete and an unchanged page", err)
 	}
 	for _, other := range []origin{{Build: "other"}, {Machine: machine{Cores: 64}}} {
-		if err := (&results{origin: other}).save(resultsPath(dir, "ice38")); err != nil {
+		if err := (&results{origin: other}).save(resultsPath(dir, iceSuite)); err != nil {
 			t.Fatal(err)
 		}
 		if err := render(dir, manual); !errors.Is(err, errMixed) || readPages(manual) != before {
@@ -197,8 +197,8 @@ func TestPageHasAVariantOnlyIfFloeIsBehindInIt(t *testing.T) {
 		main := rounds(c.metric, c.floe, []float64{10, 10})
 		main.table.metrics = []metric{c.metric}
 		variant := main
-		main.name = "oneway, 256 B"
-		variant.name = "oneway, 16 B"
+		main.name = "1 publisher"
+		variant.name = "4 publishers"
 		text := section{results: &results{}, rows: []result{main, variant}}.tables()
 		if !strings.Contains(text, main.name) || strings.Contains(text, variant.name) != c.listed {
 			t.Errorf("%s of %v:\n%s", c.metric, c.floe, text)

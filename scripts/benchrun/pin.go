@@ -10,9 +10,6 @@ const (
 )
 
 // placement holds the cores of a load's processes. The zero value leaves them to the kernel.
-type placement struct{ servers, publishers, subscribers core }
+type placement struct{ servers, clients core }
 
-var (
-	apart    = placement{servers: firstCore, publishers: secondCore, subscribers: secondCore}
-	together = placement{servers: firstCore, publishers: secondCore, subscribers: firstCore}
-)
+var apart = placement{servers: firstCore, clients: secondCore}

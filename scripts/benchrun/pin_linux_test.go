@@ -51,7 +51,7 @@ func TestPinConfinesOnlyTheProcessesThatItStarts(t *testing.T) {
 
 func TestOrderedRowsPinEveryProcess(t *testing.T) {
 	for _, r := range orderedRows(1) {
-		if at := r.runner.(load).placement; at.servers == anyCore || at.publishers == anyCore || at.subscribers == anyCore {
+		if at := r.runner.(load).placement; at.servers == anyCore || at.clients == anyCore {
 			t.Errorf("%s: placement %+v", r.name, at)
 		}
 	}

@@ -51,9 +51,3 @@ func parseStatus(text, field string) (float64, error) {
 	}
 	return 0, fmt.Errorf("no %s", field)
 }
-
-// bytesWritten returns how many bytes a process has caused to be written to storage.
-func bytesWritten(pid int) (float64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
-	return fields(string(text))["write_bytes:"], err
-}

@@ -14,16 +14,13 @@ func init() {
 
 var queuesTable = &table{title: "Large plain queue groups", metrics: natsRates.metrics, noteClientLimit: true}
 
-func queuesRows(o *options) (all []row) {
-	for _, members := range []int{100, 1000} {
-		all = append(all, row{
-			name: "queue group of " + groupDigits(int64(members)), table: queuesTable, short: members == 100,
-			targets: []target{{metric: delivered, ratio: true, atLeast: true, limit: 1.2}, noMoreCPU, noLoss},
-			runner: natsLoad{
-				natsCluster: natsCluster{nodes: 1}, publishers: 1, subscribers: members, interest: queueGroup,
-				subjects: 1, topics: 1, size: 256, events: int(500_000 * o.seconds),
-			},
-		})
-	}
-	return all
+func queuesRows(o *options) []row {
+	return []row{{
+		name: "queue group of 1,000", table: queuesTable, short: true,
+		targets: []target{{metric: delivered, ratio: true, atLeast: true, limit: 1.2}, noMoreCPU, noLoss},
+		runner: natsLoad{
+			natsCluster: natsCluster{nodes: 1}, publishers: 1, subscribers: 1000, interest: queueGroup,
+			subjects: 1, topics: 1, size: 256, events: int(500_000 * o.seconds),
+		},
+	}}
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -14,10 +13,9 @@ import (
 const requestLimit = 60 * time.Second
 
 // prepareRMR builds the test binary of package routing.
-func (b *bench) prepareRMR(ctx context.Context) error {
+func (b *bench) prepareRMR(context.Context) error {
 	b.sides[0].name = "floe"
-	b.routingTest = filepath.Join(b.temp, "routing.test")
-	return b.runTool(ctx, "go", "test", "-c", "-o", b.routingTest, "./routing")
+	return nil
 }
 
 // launchRMR starts a cluster of n nodes with RMR listeners, and waits until all of them accept changes.

@@ -48,18 +48,6 @@ func TestForwardFramesHaveEqualLength(t *testing.T) {
 	}
 }
 
-func TestParseBenchmark(t *testing.T) {
-	s, err := parseBenchmark("goos: linux\nBenchmarkX/a_b-2 \t 100\t 12.5 ns/op\t 3 B/op\t 1 allocs/op\nBenchmarkX/a_b-2 \t 100\t 13.5 ns/op\t 3 B/op\t 1 allocs/op\nPASS\n")
-	if err != nil || s[perOp] != 12.5 || s[allocs] != 1 {
-		t.Errorf("sample = %v, %v, want 12.5 ns and 1 allocation", s, err)
-	}
-	for _, bad := range []string{"PASS\n", "BenchmarkX-2 100 x ns/op 1 allocs/op\n", "BenchmarkX-2 100 5 ns/op\n"} {
-		if s, err := parseBenchmark(bad); err == nil {
-			t.Errorf("parseBenchmark(%q) = %v, want an error", bad, s)
-		}
-	}
-}
-
 func TestMessageSampleComputesLossRateAndCPU(t *testing.T) {
 	s := messageSample(200, 150, 3*time.Second, 1500*time.Millisecond)
 	if s[loss] != 25 || s[messages] != 50 || s[cpuMessage] != 1e4 || s[cores] != 0.5 {

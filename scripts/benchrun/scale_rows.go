@@ -13,7 +13,7 @@ import (
 func init() {
 	suites["scale"] = suite{
 		usage: `scripts/bench scale [--nodes N,...] [--idle D]: three voters plus non-voters, many RMR applications, large state
-  --nodes       cluster sizes (3,13,53,103; with RMR applications 3,13)
+  --nodes       cluster sizes (3,103; with RMR applications 3)
   --idle        how long each cluster idles while its CPU time and elections are counted (10s)
 `,
 		flags: func(flags *flag.FlagSet, o *options) {
@@ -82,7 +82,7 @@ var (
 
 // scaleRows returns all scale rows. With --short there is still every kind of row, at a hundredth of the size.
 func scaleRows(o *options) []row {
-	sizes, serving, share, rest := []int{3, 13, 53, 103}, []int{3, 13}, 1, restPeriod
+	sizes, serving, share, rest := []int{3, 103}, []int{3}, 1, restPeriod
 	if o.short {
 		sizes, serving, share, rest = []int{5}, []int{5}, 100, 100*time.Millisecond
 	}

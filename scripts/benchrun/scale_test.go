@@ -9,7 +9,7 @@ import (
 
 func TestScaleFlagsSetSizesAndIdleTime(t *testing.T) {
 	for flags, want := range map[string][]time.Duration{
-		"":                        {10 * time.Second, 10 * time.Second, 10 * time.Second, 10 * time.Second},
+		"":                        {10 * time.Second, 10 * time.Second},
 		"--nodes 4,120 --idle 3s": {3 * time.Second, 3 * time.Second},
 		"--short":                 {200 * time.Millisecond},
 	} {

@@ -92,8 +92,7 @@ func startServer(n nodeConfig, command []string) (*server, error) {
 
 // system is one side of a comparison.
 type system struct {
-	name    string
-	release stormRelease // if the system is IceStorm
+	name string
 	// start starts a server with its data in dir, and waits until it is ready. Only the Ice suites set it.
 	start func(ctx context.Context, dir string) (*server, error)
 	// withSSL returns the same system with a certificate for Ice. It is set if start is.

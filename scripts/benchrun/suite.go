@@ -27,8 +27,8 @@ const defaultRounds, slowRounds = 5, 3
 
 // publicationOrder is the order in which "scripts/bench all" runs the suites.
 var publicationOrder = []string{
-	iceSuite, orderedSuite, graphSuite, equalSuite, natsSuite, queuesSuite,
-	jsonSuite, interfacesSuite, groupsSuite, "changes", "outage", ice38Suite, rmrSuite, "scale", linksSuite,
+	iceSuite, orderedSuite, graphSuite, natsSuite, queuesSuite,
+	jsonSuite, interfacesSuite, groupsSuite, "changes", "outage", rmrSuite, "scale", linksSuite,
 }
 
 // suites holds the benchmarks by name. Each registers itself in an init function.

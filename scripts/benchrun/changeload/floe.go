@@ -17,7 +17,6 @@ import (
 // whose goroutines use twice the CPU time of the gRPC client and would take that time from the servers.
 type floeNode struct {
 	address string
-	token   string // may be empty
 	idle    chan *connection
 }
 
@@ -27,8 +26,8 @@ type connection struct {
 	out *bufio.Writer
 }
 
-func newFloe(address, token string, clients int) node {
-	return floeNode{address, token, make(chan *connection, clients)}
+func newFloe(address string, clients int) node {
+	return floeNode{address, make(chan *connection, clients)}
 }
 
 func (n floeNode) isLeader(ctx context.Context) (bool, error) {
@@ -61,9 +60,6 @@ func (n floeNode) call(ctx context.Context, method, path string, body io.Reader,
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+n.address+path, body)
 	if err != nil {
 		return err
-	}
-	if n.token != "" {
-		request.Header.Set("Authorization", "Bearer "+n.token)
 	}
 	c, err := n.connect()
 	if err != nil {

@@ -41,14 +41,13 @@ func run() (err error) {
 	var l load
 	etcd := flag.Bool("etcd", false, "the servers, given as HOST:PORT arguments, are etcd")
 	follower := flag.Bool("follower", false, "send requests to a follower instead of the leader")
-	token := flag.String("token", "", "bearer token for floe")
 	flag.IntVar(&l.clients, "clients", 1, "requests in flight")
 	flag.DurationVar(&l.duration, "time", time.Second, "duration of a phase")
 	flag.Parse()
 	nodes := make([]node, flag.NArg())
 	for i, address := range flag.Args() {
 		if !*etcd {
-			nodes[i] = newFloe(address, *token, l.clients)
+			nodes[i] = newFloe(address, l.clients)
 		} else if nodes[i], err = newEtcd(address); err != nil {
 			return err
 		}

@@ -27,10 +27,10 @@ subscribe  --topic T[,T...] --mode twoway|oneway|batch|datagram|batchdatagram|or
            --behaviour ok|slow:MS|hang|throw-user|throw-unknown|object-not-exist --expect N --linger MS
            --seconds S (time limit) --print each|summary --threads N --unsubscribe --hold (the adapter waits for activate)
            --progress N (prints "progress COUNT" every N events) --mode M,M... (the topics take the modes in turn)
-           --published E (replaces the endpoints in its own proxy) --topic-endpoints E (and in the topic's)
+           --topic-endpoints E (replaces the endpoints in the topic's proxy)
            prints: ready ENDPOINTS; event TOPIC OP MODE COST CONTEXT PUB SEQ LATENCY_NS BYTES TEXT; summary ...
            reads: behaviour B; activate; await N (prints "received" after N events);
-           lap (prints the summary at the next event, and forgets the latencies)
+           lap (prints the summary at the next event)
 admin      topics | create T... | destroy T... | proxies T | subscribe T PROXY [k=v...] | unsubscribe T PROXY
            links T | link FROM TO|PROXY [COST] | unlink FROM TO|PROXY | subscribers T
            forward T|PROXY COUNT [k=v...] | create-many --count N --inflight K --prefix P | call PROXY OP

@@ -180,7 +180,6 @@ void Receiver::take(const Event* event, size_t bytes, const string& text, const 
         if(_lapRequested)
         {
             sayLine(_stats.line(_topic));
-            _stats.forgetLatencies();
             _lapRequested = false;
         }
         if(_print) // under the lock, so that lines stand in the order of counting

@@ -38,7 +38,6 @@ class Stats
 {
 public:
     void add(const Event& event, int64_t latencyNs);
-    void forgetLatencies() { _latency = Histogram(); }
     void addForeign(); // an event that isn't ours, or is damaged
     // "summary TOPIC count N dup N gaps N inversions N foreign N p50 NS p99 NS max NS seconds S"
     std::string line(const std::string& topic) const;

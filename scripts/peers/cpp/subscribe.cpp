@@ -127,7 +127,6 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
     auto identity = options.text("identity", "peer-" + Ice::generateUUID());
     IceStorm::QoS qos = options.pairs("qos");
     auto endpoints = options.text("endpoints", Mode{modes[0]}.endpoints());
-    auto published = options.text("published");
     auto topicEndpoints = options.text("topic-endpoints");
     auto adapterId = options.text("adapter");
     auto behaviour = Behaviour::parse(options.text("behaviour", "ok"));
@@ -157,7 +156,7 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
         }
         s.receiver = make_shared<Receiver>(name, behaviour, print == "each", tally);
         auto proxy = adapter->add(s.receiver->servant(any), identityFor(identity, name, names.size() > 1));
-        s.subscriber = mode.apply(withEndpoints(proxy, published));
+        s.subscriber = mode.apply(proxy);
         subscriptions.push_back(s);
     }
     if(!hold)
