@@ -59,6 +59,7 @@ const (
 	formatFence10 = 6
 	formatFence11 = 7
 	formatFence12 = 8
+	formatFence13 = 9
 )
 
 // MaxCommand is the largest encoded command, in bytes.
@@ -169,7 +170,9 @@ func formatOf(op Op) byte {
 		return format
 	}
 	switch {
-	case version >= Version12:
+	case version >= Version13:
+		return formatFence13
+	case version == Version12:
 		return formatFence12
 	case version == Version11:
 		return formatFence11
@@ -191,7 +194,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		return nil, fmt.Errorf("invalid size of %d bytes", len(b))
 	}
 	switch b[0] {
-	case formatMsgpack, formatFence7, formatFence8, formatFence9, formatFence10, formatFence11, formatFence12:
+	case formatMsgpack, formatFence7, formatFence8, formatFence9, formatFence10, formatFence11, formatFence12, formatFence13:
 		return b[1:], nil
 	case formatSnappy:
 		if n, err := snappy.DecodedLen(b[1:]); err == nil && n >= MaxCommand {
@@ -199,7 +202,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		}
 		return snappy.Decode(nil, b[1:])
 	}
-	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence12)
+	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence13)
 }
 
 func encodeOp(enc *codec.Encoder, op Op) error {

@@ -185,7 +185,7 @@ func TestDecodeCommandRejectsMalformedInput(t *testing.T) {
 	}
 	for name, b := range map[string][]byte{
 		"empty":          nil,
-		"other format":   append([]byte{9}, good[1:]...),
+		"other format":   append([]byte{10}, good[1:]...),
 		"cut":            good[:len(good)-1],
 		"trailing bytes": append(bytes.Clone(good), 0),
 		"no Snappy":      {2, 5, 0xff},

@@ -111,8 +111,13 @@ const (
 	//   - the peer call wire.vouch; older nodes refuse it, so it is used before the cluster has this version
 	Version12 = 12
 
+	// Version13 is the cluster version of v0.16.0. It adds:
+	//   - [View.AccessSource]
+	//   - Slice definitions whose names and choices no longer count towards [MaxSliceBytes]
+	Version13 = 13
+
 	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.
-	ProgramVersion = Version12
+	ProgramVersion = Version13
 
 	// OldestServed is the oldest cluster version at which a node serves clients. It replays an older state as it is, and
 	// waits until a leader has raised the version. Code outside this package need not consider the versions below it.

@@ -62,7 +62,7 @@ func recencyOf(old, backup *View) Recency {
 	}
 	r.Index = old.Index + old.Shift
 	r.Related = old.ClusterID == backup.ClusterID || old.WasRestored()
-	r.Changed = max(r.Changed, old.accessChangedAt)
+	r.Changed = max(r.Changed, old.accessChangedAt, old.accessFrom(backup.ClusterID).Date.Changed)
 	if old.Access.Narrowed != 0 {
 		r.Narrowed = old.Access.Narrowed + old.Shift
 	}
@@ -146,6 +146,9 @@ func (d *draft) noteAccessChange(old *View, c Command) {
 	}
 	if old.Restoration.Key != "" {
 		d.Restoration.Settled = true
+	}
+	if keptSource := d.AccessSource == old.AccessSource; keptSource && d.AccessSource.Cluster != "" {
+		d.AccessSource.Branched = true
 	}
 	// A restore brings old access, and a rehearsal decides nothing for production.
 	if c.Op.Kind() != KindCommitRestore && !d.Distribution.Copy {

@@ -304,6 +304,7 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	next.Tokens, next.History, next.ExpectedVoters = cluster.Tokens, cluster.History, cluster.ExpectedVoters
 	next.Grants = cluster.Grants
 	next.accessChangedAt = cluster.accessChangedAt
+	next.AccessSource = cluster.AccessSource
 	next.automaticChanges = cluster.automaticChanges
 	next.FromBackup = cluster.FromBackup
 	next.Restoration = cluster.Restoration

@@ -24,15 +24,35 @@ const (
 	Apart
 )
 
+// AccessSource records that a restore into the running cluster has taken the access of another cluster's backup. It needs
+// [Version13]. A restore into stopped nodes records that in [Restoration].
+type AccessSource struct {
+	// Cluster is the id of the backup's cluster, and Date dates the access in that cluster's history.
+	Cluster string  `codec:"c"`
+	Date    Recency `codec:"d"`
+	// Branched is set once a client has changed the access here.
+	Branched bool `codec:"b,omitempty"`
+}
+
+// accessFrom returns what v has of the access of a cluster. Date.Related is false if it has nothing.
+func (v *View) accessFrom(cluster string) AccessSource {
+	bootstrappedFrom, _ := v.restoredFrom()
+	switch cluster {
+	case v.ClusterID:
+		return AccessSource{Cluster: cluster, Date: v.accessDate()}
+	case v.AccessSource.Cluster:
+		return v.AccessSource
+	case bootstrappedFrom:
+		return AccessSource{Cluster: cluster, Date: v.Restoration.Kept, Branched: v.accessChangedAt != 0 || v.Restoration.Settled}
+	}
+	return AccessSource{}
+}
+
 // LineageTo returns how the access of v relates to that of a backup.
 func (v *View) LineageTo(backup *View) Lineage {
 	saved := backup.accessDate()
-	date, related := v.accessDate(), v.ClusterID == backup.ClusterID
-	branched := false // clients have changed the access in another cluster than the backup's
-	if origin, _ := v.restoredFrom(); !related && origin == backup.ClusterID {
-		date, related = v.Restoration.Kept, v.Restoration.Kept.Related
-		branched = v.accessChangedAt != 0 || v.Restoration.Settled
-	}
+	source := v.accessFrom(backup.ClusterID)
+	date, related, branched := source.Date, source.Date.Related, source.Branched
 
 	// Access that a restore has brought has no time, so an open state with a higher index may still be the older one.
 	neverClosed := !v.RestrictsAccess() && backup.RestrictsAccess() && !branched && date.Changed == saved.Changed
@@ -123,6 +143,8 @@ func (d *draft) takeAccess(backup *View) error {
 		d.Grants = nil
 		if d.ClusterID == backup.ClusterID {
 			d.accessChangedAt = backup.accessChangedAt
+		} else if d.Version >= Version13 {
+			d.AccessSource = AccessSource{Cluster: backup.ClusterID, Date: backup.accessDate()}
 		}
 	}
 	next, _, err := d.AddAccess(backup)

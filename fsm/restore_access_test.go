@@ -126,3 +126,82 @@ func TestRunningClusterThatIsBehindLosesItsOwnAccessFromVersion12(t *testing.T) 
 		wantEqual(t, "continues an earlier backup", v.LineageTo(between.View()) == fsm.Continues, replaces)
 	}
 }
+
+// restoreRunning restores a backup over a running cluster, with the access that the restore chooses by itself.
+func restoreRunning(t *testing.T, n, backup *node) error {
+	t.Helper()
+	takes, err := fsm.AccessQuestion{Target: n.View(), Backup: backup.View()}.Decide()
+	if err != nil {
+		return err
+	}
+
+	n.must(t, fsm.StageRestore{Data: snapshotOf(t, backup.State), Replace: true}, fsm.CommitRestore{Parts: 1, Access: takes, Replace: true})
+	return nil
+}
+
+func TestClusterThatWasRestoredWhileRunningKnowsTheLineageOfItsAccess(t *testing.T) {
+	history := []fsm.Op{addToken("root", fsm.RoleCluster), addToken("first", fsm.RoleRead), addToken("second", fsm.RoleRead),
+		fsm.DropToken{Name: "first"}, fsm.DropToken{Name: "second"}}
+	backupAfter := func(changes int) *node { return changedAt(nodeAt(fsm.Version13), 0, history[:changes]...) }
+	older, middle, newer := backupAfter(3), backupAfter(4), backupAfter(5)
+
+	restoredAt := func(version uint32, backup *node) *node {
+		n := emptyNode()
+		n.must(t, fsm.Init{ClusterID: "another", Version: version, Instance: "IceStorm"})
+		if err := restoreRunning(t, n, backup); err != nil {
+			t.Fatal(err)
+		}
+		return n
+	}
+	wantAccessOf := func(t *testing.T, v *fsm.View, backup *node) {
+		t.Helper()
+		if !fsm.SameAccess(v, backup.View()) {
+			t.Errorf("got the tokens %v, want %v", v.Tokens, backup.View().Tokens)
+		}
+	}
+
+	t.Run("each newer backup replaces it, also after a restart", func(t *testing.T) {
+		n := restoredAt(fsm.Version13, older)
+		for _, backup := range []*node{middle, newer} {
+			n = restored(t, snapshotOf(t, n.State))
+			if err := restoreRunning(t, n, backup); err != nil {
+				t.Fatal(err)
+			}
+			wantAccessOf(t, n.View(), backup)
+		}
+	})
+
+	t.Run("an older backup brings no token back", func(t *testing.T) {
+		n := restoredAt(fsm.Version13, middle)
+		if err := restoreRunning(t, n, older); err != nil {
+			t.Fatal(err)
+		}
+		wantAccessOf(t, n.View(), middle)
+
+		stopped, err := older.View().Restored(n.View(), fsm.CommitRestore{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantEqual(t, "lineage after a restore into its directory", stopped.LineageTo(older.View()), fsm.Continues)
+		wantEqual(t, "its lineage to a newer backup", stopped.LineageTo(newer.View()), fsm.Behind)
+	})
+
+	t.Run("its own change is not replaced", func(t *testing.T) {
+		n := changedAt(restoredAt(fsm.Version13, middle), 100, addToken("own", fsm.RoleRead))
+		if err := restoreRunning(t, n, newer); !errors.Is(err, fsm.ErrTwoAccesses) {
+			t.Errorf("got %v, want %v", err, fsm.ErrTwoAccesses)
+		}
+		wantEqual(t, "lineage to an older backup", n.View().LineageTo(older.View()), fsm.Continues)
+	})
+
+	t.Run("a join token is no change", func(t *testing.T) {
+		join := fsm.SetToken{Token: fsm.Token{Name: "join", Hash: fsm.HashToken("join"), Ends: 1 << 62}}
+		n := changedAt(restoredAt(fsm.Version13, middle), 100, join)
+		wantEqual(t, "lineage", n.View().LineageTo(newer.View()), fsm.Behind)
+	})
+
+	t.Run("version 12 records nothing", func(t *testing.T) {
+		n := restoredAt(fsm.Version12, changedAt(nodeAt(fsm.Version12), 0, history[:3]...))
+		wantEqual(t, "lineage", n.View().LineageTo(newer.View()), fsm.Apart)
+	})
+}

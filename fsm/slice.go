@@ -13,7 +13,7 @@ import (
 
 // Limits of the Slice definitions. They can change only with the cluster version.
 const (
-	// MaxSliceBytes limits the names, texts and interface choices together.
+	// MaxSliceBytes limits the texts. It also limits the names and interface choices, apart from the texts.
 	MaxSliceBytes = 1 << 20
 	// MaxSliceFiles limits the files, and MaxSliceInterfaces the interface choices.
 	MaxSliceFiles      = 1000
@@ -66,16 +66,22 @@ func (s *Slice) Equal(other *Slice) bool {
 	return s == other || slices.Equal(a.Files, b.Files) && slices.Equal(a.Interfaces, b.Interfaces)
 }
 
-// Size returns the bytes that count towards [MaxSliceBytes].
+// Size returns the bytes that [MaxSliceBytes] limits: those of the texts, unless the names and choices have more.
 func (s *Slice) Size() int {
-	n := 0
+	texts, names := s.sizes()
+	return max(texts, names)
+}
+
+// sizes returns the bytes of the texts, and those of the names and interface choices.
+func (s *Slice) sizes() (texts, names int) {
 	for _, f := range s.orEmpty().Files {
-		n += len(f.Name) + len(f.Text)
+		texts += len(f.Text)
+		names += len(f.Name)
 	}
 	for _, choice := range s.orEmpty().Interfaces {
-		n += len(choice)
+		names += len(choice)
 	}
-	return n
+	return texts, names
 }
 
 // Op returns the op that makes s the cluster's definitions. For nil, it removes them.
@@ -115,6 +121,13 @@ func (SetSlice) Kind() Kind { return KindSetSlice }
 
 // Kind implements [Op].
 func (DropSlice) Kind() Kind { return KindDropSlice }
+
+// version returns Version13 for definitions that are valid only from then on. Before it, the texts share their limit with the
+// names and choices.
+func (o SetSlice) version() uint32 {
+	texts, names := (*Slice)(&o).sizes()
+	return versionIf(texts+names > MaxSliceBytes && max(texts, names) <= MaxSliceBytes, Version13)
+}
 
 // Checked returns the definitions as the state would hold them, or a *[Refusal] of kind [ErrSlice].
 func (o SetSlice) Checked() (*Slice, error) {

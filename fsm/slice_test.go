@@ -62,7 +62,8 @@ func TestSliceBeyondALimitOrWithABadNameIsRefused(t *testing.T) {
 	}
 
 	refused := []fsm.SetSlice{{}, {Files: []fsm.SliceFile{{Name: "A.ice", Included: true}}},
-		numbered(fsm.MaxSliceFiles + 1), sized(fsm.MaxSliceBytes + 1), named(256), choosing(make([]string, fsm.MaxSliceInterfaces+1)...),
+		numbered(fsm.MaxSliceFiles + 1), sized(fsm.MaxSliceBytes + len("A.iceI") + 1), named(256),
+		choosing(strings.Repeat("a", fsm.MaxSliceBytes)), choosing(make([]string, fsm.MaxSliceInterfaces+1)...),
 		choosing("a\nb"), sliceOf("A.ice", "\xe9"), sliceOf("AZ.ice", "", "az.ice", "")}
 	for _, name := range []string{"", "/a.ice", "../a.ice", "a//b.ice", ".a.ice", "a.txt", "a.ice/b.ice", `a\b.ice`, `a".ice`, "a\n.ice", "\xe9.ice"} {
 		refused = append(refused, sliceOf(name, ""))
@@ -72,6 +73,19 @@ func TestSliceBeyondALimitOrWithABadNameIsRefused(t *testing.T) {
 			t.Errorf("case %d: %v", i, err)
 		}
 	}
+}
+
+func TestSliceTextsHaveTheWholeLimitFromVersion13(t *testing.T) {
+	full := sliceOf("A.ice", strings.Repeat(" ", fsm.MaxSliceBytes))
+	full.Interfaces = []string{"I"}
+
+	if err := nodeAt(fsm.Version12).op(full).Err(); !errors.Is(err, fsm.ErrVersion) {
+		t.Errorf("at version 12: got %v, want %v", err, fsm.ErrVersion)
+	}
+
+	n := nodeAt(fsm.Version13)
+	n.must(t, full)
+	wantEqual(t, "size after a restart", restored(t, snapshotOf(t, n.State)).View().Slice.Size(), fsm.MaxSliceBytes)
 }
 
 func TestRevertAndInverseBringBackAnyEarlierSlice(t *testing.T) {

@@ -24,7 +24,7 @@ import (
 // nodes at the same index write identical bytes. A snapshot uses the oldest format that can hold the state, so that
 // older binaries can read it if possible. Format 2 added routes. Format 3 added apps, distribution settings, restored
 // backups, tokens and the history. Format 4 added grants, which an older binary would silently drop. Format 5 added
-// the state of cluster version 6, such as policies. Formats 6 to 11 are any state of cluster versions 7 to 12.
+// the state of cluster version 6, such as policies. Formats 6 to 12 are any state of cluster versions 7 to 13.
 const (
 	snapshotMagic   = "floesnap"
 	formatGraph     = 1
@@ -38,7 +38,8 @@ const (
 	formatVersion10 = 9
 	formatVersion11 = 10
 	formatVersion12 = 11
-	snapshotFormat  = formatVersion12
+	formatVersion13 = 12
+	snapshotFormat  = formatVersion13
 )
 
 // ErrSnapshot is wrapped by the error for a snapshot that cannot be decoded.
@@ -97,6 +98,9 @@ type snapshotHeader struct {
 
 	// Added in cluster version 12.
 	Slice *Slice `codec:"sl,omitempty"`
+
+	// Added in cluster version 13.
+	AccessSource *AccessSource `codec:"as,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -177,6 +181,9 @@ func (p *snapshot) encode(enc *recordEncoder) {
 	head.Slice = v.Slice
 	head.Departed = v.Departed
 	head.AccessAt = v.accessChangedAt
+	if v.AccessSource != (AccessSource{}) {
+		head.AccessSource = &v.AccessSource
+	}
 	if v.Restoration != (Restoration{}) {
 		head.Restoration = &v.Restoration
 	}
@@ -216,7 +223,9 @@ func (h *snapshotHeader) facts() (facts *derive.Facts, err error) {
 
 func (h *snapshotHeader) format() uint16 {
 	switch {
-	case h.Version >= Version12:
+	case h.Version >= Version13:
+		return formatVersion13
+	case h.Version == Version12:
 		return formatVersion12
 	case h.Version == Version11:
 		return formatVersion11
@@ -356,6 +365,9 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	view.ended = head.Ended
 	view.Departed = head.Departed
 	view.accessChangedAt = head.AccessAt
+	if head.AccessSource != nil {
+		view.AccessSource = *head.AccessSource
+	}
 	if head.Restoration != nil {
 		view.Restoration = *head.Restoration
 	}

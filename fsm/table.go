@@ -190,7 +190,7 @@ var commands = [...]spec{
 	KindDropPolicy: {name: "policy_gone", decode: read[DropPolicy], since: Version6, origin: OriginClient, content: true,
 		text: "remove policy %s", subject: of(func(o DropPolicy) string { return o.Pattern })},
 
-	KindSetSlice:  {name: "slice", decode: read[SetSlice], since: Version12, origin: OriginClient, content: true},
+	KindSetSlice:  {name: "slice", decode: read[SetSlice], since: Version12, origin: OriginClient, content: true, needs: of(SetSlice.version)},
 	KindDropSlice: {name: "slice_gone", decode: read[DropSlice], since: Version12, origin: OriginClient, content: true},
 }
 

@@ -167,6 +167,8 @@ var stateFields = map[string]string{
 	"Restoration.AwaitsPeers": "snapshot",
 	"Restoration.Key":         "snapshot",
 	"Restoration.Settled":     "snapshot",
+	"AccessSource.Branched":   "snapshot",
+	"AccessSource.Cluster":    "snapshot",
 	"Recency.Changed":         "snapshot",
 	"Recency.Index":           "snapshot",
 	"Recency.Narrowed":        "snapshot",
@@ -358,6 +360,7 @@ func setBookkeeping(v *fsm.View) {
 	v.ExpectedVoters = 3
 	v.Shift = 100
 	v.FromBackup = "index 5 of cluster c5"
+	v.AccessSource = fsm.AccessSource{Cluster: "c6", Date: fsm.Recency{Index: 2, Related: true, Changed: 1}, Branched: true}
 	v.Restoration = fsm.Restoration{Kept: fsm.Recency{Narrowed: 1, Index: 2, Related: true, Changed: 1}, Key: "k", Settled: true, AwaitsPeers: true}
 	v.Routes.FirstPruned = 1
 	v.Routes.MapOnly = true

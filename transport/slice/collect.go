@@ -40,7 +40,7 @@ func Collect(paths, interfaces []string) (*fsm.Slice, error) {
 		}
 		stored.Files = append(stored.Files, fsm.SliceFile{Name: c.nameOf[file], Text: text, Included: i >= roots})
 	}
-	return checked(stored)
+	return stored.Checked()
 }
 
 // nameFrom proposes a name for the included file, with which the #include needs no change if that is possible. including is
@@ -191,7 +191,7 @@ func CollectBelow(root string, paths []string) (*fsm.Slice, error) {
 			stored.Files = append(stored.Files, *file)
 		}
 	}
-	return checked(stored)
+	return stored.Checked()
 }
 
 // directory reads the files of a tree from disk.

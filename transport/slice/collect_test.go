@@ -178,12 +178,11 @@ func TestCollectReadsFilesAsEditorsSaveThem(t *testing.T) {
 func TestCollectRefusesWhatItCannotStoreUnchanged(t *testing.T) {
 	writeFiles(t, map[string]string{
 		"Outer.ice": "", "root/Up.ice": `#include "../Outer.ice"`, "root/Split.ice": "#include \"../Outer\\\n.ice\"",
-		"root/Value.ice": "#if 0\n[\"a\"] const string unit = \"\xb0C\";\n#endif", "root/Large.ice": strings.Repeat(" ", fsm.MaxSliceBytes),
+		"root/Value.ice": "#if 0\n[\"a\"] const string unit = \"\xb0C\";\n#endif", "root/Large.ice": strings.Repeat(" ", fsm.MaxSliceBytes+1),
 	})
 	for path, want := range map[string]string{
 		"root/Split.ice": "Split.ice:1: write this #include on one line", "root/Value.ice": "Value.ice:2: a string is not UTF-8",
-		"root/Large.ice": "over the limit of 1048576; load only the files that define the topics' interfaces; " +
-			"file names and interface choices count too, with 9 bytes",
+		"root/Large.ice": "1048577 bytes are over the limit of 1048576; load only the files that define the topics' interfaces",
 	} {
 		_, err := Collect([]string{path}, nil)
 		expectError(t, err, want)

@@ -23,7 +23,7 @@ func Prepare(sent fsm.SetSlice) (*fsm.Slice, error) {
 	for i := range sent.Files {
 		sent.Files[i].Text = textfile.Normalize(sent.Files[i].Text)
 	}
-	stored, err := checked(sent)
+	stored, err := sent.Checked()
 	if err != nil {
 		return nil, err
 	}
@@ -247,21 +247,4 @@ func (op *operation) signature() string {
 		signature += " idempotent"
 	}
 	return signature
-}
-
-// checked is [fsm.SetSlice.Checked], whose refusals are frozen. It explains a size that only the names put over the limit.
-func checked(set fsm.SetSlice) (*fsm.Slice, error) {
-	stored, err := set.Checked()
-	if err == nil {
-		return stored, nil
-	}
-
-	texts := 0
-	for _, f := range set.Files {
-		texts += len(f.Text)
-	}
-	if size := (*fsm.Slice)(&set).Size(); size > fsm.MaxSliceBytes && texts <= fsm.MaxSliceBytes {
-		return nil, fmt.Errorf("%w; file names and interface choices count too, with %d bytes", err, size-texts)
-	}
-	return nil, err
 }

@@ -96,7 +96,7 @@ func TestInvalidSliceChangesNothing(t *testing.T) {
 	w := withSlice(t)
 	w.refusesSlice(t, loadOf("\ninterface I { void f(T t); }"), api.BadRequest, "A.ice:2: T is not defined")
 	w.refusesSlice(t, api.LoadSlice{Files: []api.File{}}, api.BadRequest, "floe slice remove")
-	w.refusesSlice(t, loadOf(strings.Repeat(" ", fsm.MaxSliceBytes)), api.TooLarge, "over the limit")
+	w.refusesSlice(t, loadOf(strings.Repeat(" ", fsm.MaxSliceBytes+1)), api.TooLarge, "over the limit")
 	w.refuses(t, apitest.Files("s", "create new; slice load x", "slice/A.ice", "?"), "A.ice:1: expected a definition")
 	w.refuses(t, apitest.Files("s", "slice load x"), "line 1: the request has no Slice file")
 	w.refuses(t, apitest.Files("s", "slice load"), "needs a path")
