@@ -157,8 +157,7 @@ floe start --id east --bind 10.1.0.1 --data east
 			"--if-version 17", ifCurrentVersion, "keys use 5a0c19e4", "keys use " + unusedKey, "keys remove 81f3b6aa", "keys remove " + unusedKey, "--interval 10s", "--interval 1s", "http://rtmgr:3800", "http://10.0.0.7:3800"},
 	},
 	"docs/use/routing.md": {
-		first:   inputFiles,
-		before:  map[string]string{"floe routes check": "until grep -q 'gnb1.*moved' .output?*; do sleep 0.1; done\nfloe create A"},
+		first:   inputFiles + "floe start\nfloe create A\n",
 		replace: []string{"--if-version 17", ifCurrentVersion},
 	},
 	"docs/use/graph-scripts.md": {
