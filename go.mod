@@ -28,7 +28,6 @@ require (
 	github.com/prometheus/client_golang v1.25.0 // /metrics
 	github.com/prometheus/client_model v0.6.3 // filters /metrics by grant
 	github.com/prometheus/common v0.75.0 // tests: reads metrics back
-	github.com/prometheus/procfs v0.22.0 // finds the mapping of the program's code
 	github.com/rogpeppe/go-internal v1.16.0 // tests: testscript, command line sessions as files
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // tests: validates responses against them
 	github.com/segmentio/asm v1.2.1 // base64 and checks for ASCII with vector instructions, for event streams
@@ -79,6 +78,7 @@ require (
 	github.com/pandatix/go-abnf v0.5.5 // indirect
 	github.com/pb33f/ordered-map/v2 v2.3.1 // indirect
 	github.com/pbnjay/memory v0.0.0-20210728143218-7b4eea64cf58 // indirect
+	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	go.yaml.in/yaml/v4 v4.0.0-rc.2 // indirect
 	golang.org/x/crypto v0.62.0 // indirect

@@ -176,6 +176,12 @@ func (n *Node) RSS() int64 {
 	return n.memory("VmRSS")
 }
 
+// AnonRSS is like RSS, but without the pages of files, such as the binary, which the kernel can drop.
+func (n *Node) AnonRSS() int64 {
+	n.t.Helper()
+	return n.memory("RssAnon")
+}
+
 // PeakRSS is the highest resident memory the process had, in bytes.
 func (n *Node) PeakRSS() int64 {
 	n.t.Helper()

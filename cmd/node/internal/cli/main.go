@@ -45,7 +45,6 @@ func Run(ctx context.Context, args []string, std command.Process) int {
 	}
 	args, err := node.IceBoxArgs(root, expandAlias(root, args), std)
 	if err == nil && usedCommand(root, args) == "floe start" { // before cobra reads the settings
-		node.ReleaseStartupCode()
 		err = node.ProtectProcess(std)
 	}
 	root.SetArgs(protectNegativeNumbers(root, flagvalue.JoinOptionalValues(inspectAsFile(root, args))))

@@ -1,6 +1,0 @@
-//go:build !linux
-
-package node
-
-// ReleaseStartupCode has an effect only on Linux.
-func ReleaseStartupCode() {}
