@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net/http"
-	"os"
 	"runtime"
-	"slices"
-	"sync"
 )
 
 // Limit returns a request's body, which fails with an *http.MaxBytesError
@@ -27,14 +24,13 @@ type Buffer interface {
 }
 
 // Collector gathers a body in a Buffer that it grows only once, because repeated growth allocates several times the
-// final size. Until the size is known, it holds the body in pieces or in a temporary file. It must be closed.
+// final size. Until the size is known, it holds the body in pieces.
 type Collector struct {
 	Into Buffer
 	// Length is the declared length, 0 or less if there is none. It is trusted
 	// once an eighth of it has arrived.
 	Length int64
 
-	head   overflow
 	pieces [][]byte
 	size   int
 	grown  bool
@@ -56,28 +52,14 @@ func (c *Collector) Write(p []byte) (int, error) {
 		}
 		return c.Into.Write(p)
 	}
-	if c.Length <= 0 && c.size > largeBody {
-		if stored := c.spill(p); stored {
-			return len(p), nil
-		}
-	}
+
 	last := len(c.pieces) - 1
 	if last < 0 || len(c.pieces[last])+len(p) > cap(c.pieces[last]) {
-		c.pieces, last = append(c.pieces, make([]byte, 0, min(c.size, maxPiece))), last+1
+		c.pieces = append(c.pieces, make([]byte, 0, min(c.size, maxPiece)))
+		last++
 	}
 	c.pieces[last] = append(c.pieces[last], p...)
 	return len(p), nil
-}
-
-// spill moves the held pieces and then p to the temporary file. It reports whether p was stored.
-func (c *Collector) spill(p []byte) bool {
-	for len(c.pieces) > 0 {
-		if stored := c.head.store(c.pieces[0]); !stored {
-			return false
-		}
-		c.pieces = slices.Delete(c.pieces, 0, 1)
-	}
-	return c.head.store(p)
 }
 
 // Flush moves the held pieces to the Buffer. Call it once the body is complete.
@@ -85,19 +67,21 @@ func (c *Collector) Flush() error {
 	if c.grown {
 		return nil
 	}
+
 	size := max(c.size, int(c.Length))
 	Reclaim(size)
 	c.Into.Grow(size)
-	err := c.head.copyTo(c.Into)
+	c.grown = true
+
 	for _, p := range c.pieces {
 		_, _ = c.Into.Write(p) // writing to a Buffer cannot fail
 	}
-	c.pieces, c.grown = nil, true
-	return err
+	c.pieces = nil
+	return nil
 }
 
-// Close removes the temporary file, if there is one.
-func (c *Collector) Close() { c.head.close() }
+// Close drops the pieces that have not been flushed.
+func (c *Collector) Close() { c.pieces = nil }
 
 // Reclaim runs the garbage collector after a body of a large size. Otherwise the heap would grow to twice the size
 // of the previous body and its copies.
@@ -123,64 +107,6 @@ func Read(into Buffer, r *http.Request, limit int64) error {
 		return err
 	}
 	return c.Flush()
-}
-
-// overflowing is held while a body uses a temporary file. Allowing only one limits the disk space that requests use.
-var overflowing sync.Mutex
-
-// overflow is a temporary file for the beginning of a large body of unknown
-// length, which may still turn out to be over its limit.
-type overflow struct {
-	file   *os.File
-	size   int64
-	failed bool
-}
-
-// store appends a piece. If it reports false, the piece has to stay in memory.
-func (o *overflow) store(piece []byte) bool {
-	if o.file == nil && !o.failed {
-		o.open()
-	}
-	if o.file == nil || o.failed {
-		return false
-	}
-	if _, err := o.file.Write(piece); err != nil {
-		o.failed = true
-		return false
-	}
-	o.size += int64(len(piece))
-	return true
-}
-
-func (o *overflow) open() {
-	if !overflowing.TryLock() {
-		return
-	}
-	f, err := os.CreateTemp("", "floe-body-")
-	if err != nil {
-		o.failed = true
-		overflowing.Unlock()
-		return
-	}
-	o.file = f
-	_ = os.Remove(f.Name()) // the open file stays usable until it is closed
-}
-
-func (o *overflow) copyTo(w io.Writer) error {
-	if o.file == nil {
-		return nil
-	}
-	// Hide ReadFrom, which would grow a bytes.Buffer beyond the size needed.
-	_, err := io.Copy(struct{ io.Writer }{w}, io.NewSectionReader(o.file, 0, o.size))
-	return err
-}
-
-func (o *overflow) close() {
-	if o.file != nil {
-		_ = o.file.Close() // its content is no longer needed
-		o.file = nil
-		overflowing.Unlock()
-	}
 }
 
 // Shape measures the structure of a JSON text, because a decoded item uses many times more memory than its text.

@@ -71,9 +71,7 @@ func TestCheckPageAdmitsLoopbackAndAllowedHosts(t *testing.T) {
 }
 
 func TestReadWithAndWithoutLength(t *testing.T) {
-	dir := t.TempDir()
-	for n, temp := range map[int]string{1: dir, 1000: dir, largeBody / 6: dir, largeBody / 5: dir + "/missing"} {
-		t.Setenv("TMPDIR", temp)
+	for _, n := range []int{1, 1000, largeBody / 6} {
 		want := strings.Repeat("0123456", n)
 		for _, limit := range []int{len(want), len(want) - 1} {
 			for _, body := range []io.Reader{strings.NewReader(want), iotest.HalfReader(strings.NewReader(want))} {
