@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"floe/cmd/node/internal/cli/command"
 )
 
@@ -36,64 +34,8 @@ var aliases = []struct {
 	{path: "failed list", nouns: "failed"},
 }
 
-// expandAlias replaces an alias with the name of its command, wherever the flags are. It does not change other lines.
-func expandAlias(root *cobra.Command, args []string) []string {
-	for _, a := range aliases {
-		if len(args) > 0 && hasWord(a.words, args[0]) { // a word behind a flag is an argument, as in "groups --json add"
-			return expandLeadingAlias(args)
-		}
-	}
-
-	ordered := moveFlagsLast(root, args)
-	expanded := expandLeadingAlias(ordered)
-	if slices.Equal(expanded, ordered) {
-		return args
-	}
-	return expanded
-}
-
-// moveFlagsLast returns args with the flags and their values behind the other words.
-func moveFlagsLast(root *cobra.Command, args []string) []string {
-	var words, flags []string
-	isValue := false
-	for i, arg := range args {
-		switch {
-		case isValue:
-			flags = append(flags, arg)
-			isValue = false
-		case arg == "--":
-			return slices.Concat(words, flags, args[i:])
-		case strings.HasPrefix(arg, "-"):
-			flags = append(flags, arg)
-			isValue = isFollowedByValue(root, arg)
-		default:
-			words = append(words, arg)
-		}
-	}
-	return slices.Concat(words, flags)
-}
-
-// isFollowedByValue reports whether the word after a flag is its value, for the commands that have aliases. Like cobra,
-// it assumes so for an unknown flag.
-func isFollowedByValue(root *cobra.Command, flag string) bool {
-	if strings.Contains(flag, "=") {
-		return false
-	}
-
-	for _, a := range aliases {
-		cmd, _, err := root.Find(strings.Fields(a.path))
-		if err != nil {
-			continue
-		}
-		if f := cmd.Flags().Lookup(strings.TrimPrefix(flag, "--")); f != nil {
-			return f.NoOptDefVal == ""
-		}
-	}
-	return true
-}
-
-// expandLeadingAlias replaces an alias at the start of a command line with the name of its command.
-func expandLeadingAlias(args []string) []string {
+// expandAlias replaces an alias at the start of a command line with the name of its command.
+func expandAlias(args []string) []string {
 	if len(args) == 0 {
 		return args
 	}

@@ -43,11 +43,11 @@ func Run(ctx context.Context, args []string, std command.Process) int {
 	if len(args) > 0 && (args[0] == "--version" || args[0] == "-v") {
 		args = args[:1] // the flag overrides a command
 	}
-	args, err := node.IceBoxArgs(root, expandAlias(root, args), std)
+	args, err := node.IceBoxArgs(root, expandAlias(args), std)
 	if err == nil && usedCommand(root, args) == "floe start" { // before cobra reads the settings
 		err = node.ProtectProcess(std)
 	}
-	root.SetArgs(protectNegativeNumbers(root, flagvalue.JoinOptionalValues(inspectAsFile(root, args))))
+	root.SetArgs(protectNegativeNumbers(root, flagvalue.JoinOptionalValues(args)))
 	if isCompletionRequest(args) {
 		prepareCompletion(root, std)
 	}

@@ -223,17 +223,3 @@ func checkArgs(c *command.Spec, flags *pflag.FlagSet, args []string) error {
 	}
 	return nil
 }
-
-// inspectAsFile rewrites "backup inspect" without a further argument, so that it saves a backup to the file inspect, as
-// it did before the subcommand existed.
-func inspectAsFile(root *cobra.Command, args []string) []string {
-	cmd, rest, err := root.Find(args)
-	if err != nil || cmd.CommandPath() != "floe backup inspect" {
-		return args
-	}
-	flags, names, _ := splitArgs(cmd.Parent(), rest)
-	if len(names) > 0 || slices.Contains(flags, "--help") || slices.Contains(flags, "-h") {
-		return args
-	}
-	return slices.Concat([]string{"backup"}, flags, []string{"--", "inspect"})
-}

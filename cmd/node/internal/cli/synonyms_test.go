@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"floe/cmd/node/internal/cli/clitest"
-	"floe/cmd/node/internal/cli/command"
 )
 
 func TestSynonymsGetSuggestions(t *testing.T) {
@@ -75,7 +74,7 @@ func TestAliasesNameCommandsAndHideNone(t *testing.T) {
 	paths := map[string]bool{}
 	for _, c := range Commands() {
 		paths[c.Path()] = true
-		if got := strings.Join(expandLeadingAlias(strings.Fields(c.Path())), " "); got != c.Path() {
+		if got := strings.Join(expandAlias(strings.Fields(c.Path())), " "); got != c.Path() {
 			t.Errorf("floe %s runs floe %s", c.Path(), got)
 		}
 	}
@@ -101,24 +100,31 @@ func TestNeedlessVerbIsNamed(t *testing.T) {
 	}
 }
 
-func TestAliasesAreFoundAmongFlags(t *testing.T) {
-	root := newRoot(command.Process{})
+func TestAliasCountsOnlyAtTheStartOfALine(t *testing.T) {
 	for line, want := range map[string]string{
-		"--addr h topics list":   "topics --addr h",
-		"--addr=h nodes":         "members --addr=h",
-		"topics --json list":     "topics --json",
-		"meid show --json g1":    "meid owner g1 --json",
+		"topics list --addr h":   "topics --addr h",
+		"nodes --addr=h":         "members --addr=h",
+		"meid show g1 --json":    "meid owner g1 --json",
 		"meid show --addr h":     "meid list --addr h",
+		"ls --wide list":         "topics --wide list",
+		"groups --json add":      "group list --json add",
+		"--addr=h nodes":         "--addr=h nodes",
+		"topics --json list":     "topics --json list",
 		"--addr list topics":     "--addr list topics",
 		"topics --wide list":     "topics --wide list",
 		"topics -- list":         "topics -- list",
-		"ls --wide list":         "topics --wide list",
-		"groups --json add":      "group list --json add",
 		"--id leader start":      "--id leader start",
 		"--addr h destroy nodes": "--addr h destroy nodes",
 	} {
-		if got := strings.Join(expandAlias(root, strings.Fields(line)), " "); got != want {
+		if got := strings.Join(expandAlias(strings.Fields(line)), " "); got != want {
 			t.Errorf("floe %s runs floe %s, want %s", line, got, want)
 		}
+	}
+}
+
+func TestBackupInspectWithoutAFileIsAUsageError(t *testing.T) {
+	code, _, errs := clitest.RunCancelled(t, nil, "backup", "inspect")
+	if code != 2 || !strings.Contains(errs, "takes `FILE|-'") {
+		t.Errorf("exit code %d, stderr %q", code, errs)
 	}
 }

@@ -82,9 +82,6 @@ func runBackup(ctx context.Context, s *command.Session, c *command.Call) error {
 	if result.Kept != "" {
 		defer s.Warn("warning", fmt.Errorf("%s held a backup of another cluster, which is now %s", path, result.Kept))
 	}
-	if path == "inspect" {
-		defer s.Warn("warning", errors.New("saved a backup named inspect; to verify one, run floe backup inspect FILE"))
-	}
 	return s.Print(result, func() {
 		s.Linef("%s: %s", console.StreamName(path, "standard output"), console.SizeText(result.Bytes))
 		printBackupContent(s, result.Header)
