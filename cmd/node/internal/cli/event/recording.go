@@ -10,7 +10,8 @@ import (
 	"math"
 	"strings"
 	"time"
-	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"floe/transport/http/api"
 	"floe/transport/http/eventargs"
@@ -152,9 +153,7 @@ func decodeRecorded(text []byte) (*recordedLine, error) {
 	if text[0] != '{' {
 		return nil, errors.New("the line is not a JSON object; record with floe sub --json")
 	}
-	if !utf8.Valid(text) { // the decoder would silently substitute U+FFFD
-		return nil, errors.New("the line is not UTF-8")
-	}
+
 	line, d := new(recordedLine), json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	err := d.Decode(line)
@@ -169,7 +168,10 @@ func decodeRecorded(text []byte) (*recordedLine, error) {
 		return nil, fmt.Errorf("%.200s", strings.TrimPrefix(err.Error(), "json: "))
 	case d.InputOffset() < int64(len(text)):
 		return nil, errors.New("text follows the JSON object")
+	case !jsontext.Value(text).IsValid(jsontext.AllowDuplicateNames(true)): // the decoder has substituted U+FFFD
+		return nil, errors.New(`the line is not UTF-8, or a \u escape is an unpaired surrogate`)
 	}
+
 	line.Publish.Time = time.Time(line.Time)
 	return line, nil
 }

@@ -90,6 +90,9 @@ var badRecordedLines = map[string]string{
 	`{}`: `"topic" is missing`, `{"data":"","missed":1}`: `"topic" is missing`, `{"topic":"A","args":{}}`: "needs --slice",
 	`{"topic":"none"}`: "none", `{"topic":"A","mode":3}`: "the mode is 3",
 	`{"topic":"A","data":"AA==","encapsulation":true}`: "not an Ice encapsulation",
+
+	`{"topic":"A","text":"a\ud83db"}`:        "unpaired surrogate",
+	`{"topic":"A","context":{"k":"\udc00"}}`: "unpaired surrogate",
 }
 
 func FuzzRecordedLine(f *testing.F) {
@@ -137,6 +140,8 @@ func TestPubReplaysAndEncodesThroughANode(t *testing.T) {
 			t.Fatalf("the context became %v", last.Context)
 		}
 	}
+	expectRun(t, p.address, `{"topic":"A","text":"\ud83d\ude00\ufffd"}`, "pub --replay -", 0, "published 1 event")
+	p.expect("😀\ufffd")
 	large := strings.Repeat("x", 300<<10)
 	expectRun(t, p.address, `{"topic":"B","subject":"B","text":"b"}`+"\n"+`{"text":"`+large+`"}`+"\n"+good, "pub A --replay -", 0, "published 3 events")
 	p.expect("b", large, "a")
