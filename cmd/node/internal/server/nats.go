@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"slices"
 	"syscall"
 	"time"
 
@@ -70,15 +69,6 @@ func isNATS(listener string) bool {
 
 func (o *options) encryptedNATS(listener string) bool {
 	return isNATS(listener) && o.encrypted(listener)
-}
-
-// losesOrigins reports whether next keeps the listener for WebSocket, but omits an origin that o lists.
-func (o *options) losesOrigins(next *options) bool {
-	staysOpen := len(o.at[nats.WebSocketListener]) > 0 && len(next.at[nats.WebSocketListener]) > 0
-	if !staysOpen || slices.Contains(next.NATS.Origins, nats.AnyOrigin) {
-		return false
-	}
-	return slices.ContainsFunc(o.NATS.Origins, func(origin string) bool { return !slices.Contains(next.NATS.Origins, origin) })
 }
 
 // awaitSubscriptions fetches the NATS and HTTP subscriptions of the other nodes, so that the first events published here

@@ -2,8 +2,6 @@ package server
 
 import (
 	"fmt"
-	"net"
-	"net/netip"
 	"slices"
 	"strings"
 )
@@ -12,7 +10,7 @@ import (
 const ReloadRemedy = "restart floe to apply that, or undo the change and reload"
 
 // CheckReload returns the status problem of a node that runs with c, and whose reload has found next. It returns "" if
-// next admits every client that c does. Only a start applies the settings that admit clients.
+// both admit clients by the same settings. Only a start applies those.
 func (c Config) CheckReload(next Config) string {
 	inForce, _ := readOptions(c) // the node has started with it
 	wanted, err := readOptions(next)
@@ -20,11 +18,11 @@ func (c Config) CheckReload(next Config) string {
 		return CannotStart(err)
 	}
 
-	changes := inForce.narrowedBy(wanted)
+	changes := inForce.accessChanges(wanted)
 	if len(changes) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("this node may still admit clients that its reloaded configuration refuses (%s); %s",
+	return fmt.Sprintf("this node still admits clients as it did before its configuration changed (%s); %s",
 		strings.Join(changes, "; "), ReloadRemedy)
 }
 
@@ -35,66 +33,68 @@ func CannotStart(err error) string {
 	return "the reloaded configuration cannot start this node; correct it and reload: " + reason
 }
 
-// narrowedBy describes the settings of next that refuse clients which o admits.
-func (o *options) narrowedBy(next *options) (changes []string) {
-	var narrower []string
+// accessChanges describes how next differs from o in the settings that admit clients.
+func (o *options) accessChanges(next *options) (changes []string) {
+	var addresses, ranges, security []string // names of listeners
 	for _, name := range ListenerNames {
-		if change := o.closedBy(next, name); change != "" {
-			changes = append(changes, change)
-		} else if o.losesRanges(next, name) {
-			narrower = append(narrower, name)
+		before, after := o.accessTo(name), next.accessTo(name)
+		if !slices.Equal(before.addresses, after.addresses) {
+			addresses = append(addresses, name)
+		}
+		if len(before.addresses) == 0 || len(after.addresses) == 0 {
+			continue // the other settings of a listener that is off have no effect
+		}
+
+		if !slices.Equal(before.ranges, after.ranges) {
+			ranges = append(ranges, name)
+		}
+		if before.hasTLS != after.hasTLS || before.requiresCertificate != after.requiresCertificate {
+			security = append(security, name)
 		}
 	}
-	if len(narrower) > 0 {
-		changes = append(changes, "allow-from is narrower for "+strings.Join(narrower, ", "))
+
+	if len(addresses) > 0 {
+		changes = append(changes, "the addresses of "+strings.Join(addresses, ", "))
+	}
+	if len(ranges) > 0 {
+		changes = append(changes, "allow-from for "+strings.Join(ranges, ", "))
+	}
+	if len(security) > 0 {
+		changes = append(changes, "TLS for "+strings.Join(security, ", "))
 	}
 
-	if mayRefuseMore(o.IceAllow, next.IceAllow) {
-		changes = append(changes, "ice-allow has changed")
+	if withoutSpaces(o.IceAllow) != withoutSpaces(next.IceAllow) {
+		changes = append(changes, "ice-allow")
 	}
-	if mayRefuseMore(o.RMRAllow, next.RMRAllow) {
-		changes = append(changes, "rmr-allow has changed")
+	if withoutSpaces(o.RMRAllow) != withoutSpaces(next.RMRAllow) {
+		changes = append(changes, "rmr-allow")
 	}
-	if o.losesOrigins(next) {
-		changes = append(changes, "nats-ws-origins is narrower")
+	if !slices.Equal(sortedSet(o.NATS.Origins), sortedSet(next.NATS.Origins)) {
+		changes = append(changes, "nats-ws-origins")
 	}
 	return changes
 }
 
-// closedBy describes how next closes a listener, one of its addresses beyond loopback, or its use without TLS or a
-// certificate. It returns "" if next does none of that.
-func (o *options) closedBy(next *options, name string) string {
-	before, after := o.addressesWithAdmin(name), next.addressesWithAdmin(name)
-	if len(before) == 0 {
-		return ""
-	}
-	if len(after) == 0 {
-		return "the listener " + name + " is off"
-	}
-
-	closed := slices.DeleteFunc(slices.Clone(before), func(at string) bool { return listensAt(after, at) })
-	if at := firstExternal(closed); at != "" {
-		return "the listener " + name + " leaves " + at
-	}
-
-	if slices.Contains([]string{"peer", "http", "nats", "nats-ws"}, name) && !o.encrypted(name) && next.encrypted(name) {
-		return "the listener " + name + " has TLS"
-	}
-	if firstExternal(before) != "" && !o.refusesAnonymous(name) && next.refusesAnonymous(name) {
-		return "allow-from or IceSSL.VerifyPeer no longer admits clients without a certificate to " + name
-	}
-	return ""
+// listenerAccess holds the settings by which a listener admits clients. Its lists are sorted, and have no repeats.
+type listenerAccess struct {
+	addresses           []string
+	ranges              []string
+	hasTLS              bool // by --tls-cert; a listener for Ice has TLS always or never
+	requiresCertificate bool
 }
 
-// losesRanges reports whether the allow-from of next takes a range from a listener that other machines can reach.
-func (o *options) losesRanges(next *options, name string) bool {
-	isExposed := firstExternal(o.addressesWithAdmin(name)) != ""
-	return isExposed && !coversRanges(next.admittedRanges(name), o.admittedRanges(name))
-}
+func (o *options) accessTo(name string) listenerAccess {
+	var ranges []string
+	for _, p := range o.allowList(name) {
+		ranges = append(ranges, p.Masked().String())
+	}
 
-// refusesAnonymous reports whether a listener carries Ice over TLS, and requires certificates of other machines.
-func (o *options) refusesAnonymous(name string) bool {
-	return usesIceTLS(name) && o.requiresCertificate(o.IceService.Communicator, name)
+	return listenerAccess{
+		addresses:           sortedSet(o.addressesWithAdmin(name)),
+		ranges:              sortedSet(ranges),
+		hasTLS:              (name == "peer" || name == "http" || isNATS(name)) && o.encrypted(name),
+		requiresCertificate: usesIceTLS(name) && o.requiresCertificate(o.IceService.Communicator, name),
+	}
 }
 
 // addressesWithAdmin is like addresses, but includes the endpoints of the Ice admin object and the service manager.
@@ -112,46 +112,9 @@ func (o *options) addressesWithAdmin(name string) []string {
 	return all
 }
 
-// listensAt reports whether addresses has at, or a wildcard address with its port.
-func listensAt(addresses []string, at string) bool {
-	_, port, _ := net.SplitHostPort(at) // net.JoinHostPort has built it
-	return slices.Contains(addresses, at) || slices.ContainsFunc([]string{"", "0.0.0.0", "::"}, func(wildcard string) bool {
-		return slices.Contains(addresses, net.JoinHostPort(wildcard, port))
-	})
-}
+func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
-// coversRanges reports whether each range of inner lies within outer, or on loopback, which no list refuses.
-func coversRanges(outer, inner []netip.Prefix) bool {
-	for _, p := range inner {
-		if !p.Addr().IsLoopback() && !coversRange(outer, p.Masked()) {
-			return false
-		}
-	}
-	return true
-}
-
-// coversRange reports whether the ranges of outer together contain each address of p.
-func coversRange(outer []netip.Prefix, p netip.Prefix) bool {
-	contains := func(q netip.Prefix) bool { return q.Bits() <= p.Bits() && q.Contains(p.Addr()) }
-	if slices.ContainsFunc(outer, contains) {
-		return true
-	}
-	if !slices.ContainsFunc(outer, p.Overlaps) {
-		return false
-	}
-
-	// A smaller range lies within p, so check each half of p.
-	bytes := p.Addr().AsSlice()
-	bytes[p.Bits()/8] |= 0x80 >> (p.Bits() % 8)
-	upper, _ := netip.AddrFromSlice(bytes)
-	return coversRange(outer, netip.PrefixFrom(p.Addr(), p.Bits()+1)) && coversRange(outer, netip.PrefixFrom(upper, p.Bits()+1))
-}
-
-// mayRefuseMore reports whether the rules of --ice-allow or --rmr-allow have changed. Without rules, nothing is refused.
-func mayRefuseMore(before, after string) bool {
-	rules := strings.Fields(after)
-	return len(rules) > 0 && strings.Join(rules, "") != strings.Join(strings.Fields(before), "")
-}
+func withoutSpaces(rules string) string { return strings.Join(strings.Fields(rules), "") }
 
 func (o *options) reloadProblems() []string {
 	if o.ReloadProblem == nil {

@@ -147,54 +147,48 @@ func TestReloadReadsIceProperties(t *testing.T) {
 	n.reload("cannot reload", "{log-level debug}")
 }
 
-func TestReloadThatAdmitsFewerClientsIsAProblemUntilItIsUndone(t *testing.T) {
+func TestReloadThatChangesWhoIsAdmittedIsAProblemUntilItIsUndone(t *testing.T) {
 	const (
 		exposed  = "bind = '10.0.0.1'; peer = '127.0.0.1:7400'; insecure = 'http'; "
 		listed   = exposed + "allow-from = '10.0.0.0/16'; "
-		localSSL = "ice-ssl = ':10001'; ice-tls-cert = 'a'; ice-tls-key = 'b'; ice-tls-ca = 'c'; "
-		ssl      = listed + localSSL
+		ssl      = listed + "ice-ssl = ':10001'; ice-tls-cert = 'a'; ice-tls-key = 'b'; ice-tls-ca = 'c'; "
+		tls      = "tls-cert = 'a'; tls-key = 'b'; tls-ca = 'c'; "
 		pages    = "nats-ws = ':4223'; "
 		twoSites = pages + "nats-ws-origins = ['https://a.example', 'https://b.example']; "
 		anySite  = pages + "nats-ws-origins = '*'; "
 	)
 	with := func(settings, list string) string { return strings.Replace(settings, "10.0.0.0/16", list, 1) }
 	for name, c := range map[string]struct{ before, after, want string }{
-		"narrower range":        {listed, with(listed, "10.0.0.0/24"), "(allow-from is narrower for ice, rmr, rmr-topics, rtg); restart floe"},
-		"other range":           {listed, with(listed, "10.1.0.0/16"), "allow-from is narrower"},
-		"narrower own list":     {listed, with(listed, "10.0.0.0/16;rmr=10.0.0.7"), "narrower for rmr)"},
-		"first list":            {listed, with(listed, "10.0.0.0/16;http=10.0.0.0/8"), "narrower for http)"},
-		"removed wider list":    {with(listed, "10.0.0.0/16;rtg=10.0.0.0/8"), listed, "narrower for rtg)"},
-		"removed list of ssl":   {with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), ssl, "without a certificate to ice-ssl)"},
-		"first list of ssl":     {ssl, with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), "narrower for ice-ssl)"},
-		"new ice-allow":         {"", "ice-allow = 'change=none'", "ice-allow has changed"},
-		"changed rmr-allow":     {"rmr-allow = '1=none'", "rmr-allow = '*=none'", "rmr-allow has changed"},
-		"listener off":          {"", "ice = 'off'", "(the listener ice is off)"},
-		"listener omitted":      {listed, listed + "listeners = 'peer,http,ice,rmr,rmr-topics'", "(the listener rtg is off)"},
-		"listener on loopback":  {listed, listed + "ice = '127.0.0.1:10000'", "(the listener ice leaves 10.0.0.1:10000)"},
-		"TLS":                   {"", "tls-cert = 'a'; tls-key = 'b'; tls-ca = 'c'", "(the listener peer has TLS; the listener http has TLS)"},
-		"TLS for WebSocket":     {pages, pages + "tls-cert = 'a'; tls-key = 'b'; tls-ca = 'c'", "the listener nats-ws has TLS"},
-		"removed origin":        {twoSites, pages + "nats-ws-origins = 'https://a.example'", "(nats-ws-origins is narrower)"},
-		"origins in place of *": {anySite, twoSites, "(nats-ws-origins is narrower)"},
-		"WebSocket off":         {twoSites, "", "(the listener nats-ws is off)"},
+		"narrower range":        {listed, with(listed, "10.0.0.0/24"), "(allow-from for ice, rmr, rmr-topics, rtg); restart floe"},
+		"wider range":           {listed, with(listed, "10.0.0.0/8"), "(allow-from for ice, "},
+		"further range":         {listed, with(listed, "192.168.0.0/24,10.0.0.0/16"), "(allow-from for ice, "},
+		"own list":              {listed, with(listed, "10.0.0.0/16;rmr=10.0.0.7"), "(allow-from for rmr)"},
+		"first list":            {listed, with(listed, "10.0.0.0/16;http=10.0.0.0/8"), "(allow-from for http)"},
+		"removed list":          {with(listed, "10.0.0.0/16;rtg=10.0.0.0/8"), listed, "(allow-from for rtg)"},
+		"removed list of ssl":   {with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), ssl, "(allow-from for ice-ssl; TLS for ice-ssl)"},
+		"new ice-allow":         {"", "ice-allow = 'change=none'", "(ice-allow)"},
+		"changed rmr-allow":     {"rmr-allow = '1=none'", "rmr-allow = '*=none'", "(rmr-allow)"},
+		"removed rules":         {"ice-allow = 'change=none'; rmr-allow = '*=none'", "", "(ice-allow; rmr-allow)"},
+		"listener off":          {"", "ice = 'off'", "(the addresses of ice)"},
+		"listener on":           {listed, listed + "nats = ':4222'", "(the addresses of nats)"},
+		"listener omitted":      {listed, listed + "listeners = 'peer,http,ice,rmr,rmr-topics'", "(the addresses of rtg)"},
+		"listener on loopback":  {listed, listed + "ice = '127.0.0.1:10000'", "(the addresses of ice)"},
+		"wildcard address":      {listed, listed + "ice = '0.0.0.0:10000'", "(the addresses of ice)"},
+		"TLS on":                {"", tls, "(TLS for peer, http)"},
+		"TLS off":               {tls, tls + "insecure = 'http'", "(TLS for http)"},
+		"TLS for WebSocket":     {pages, pages + tls, "(TLS for peer, nats-ws, http)"},
+		"removed origin":        {twoSites, pages + "nats-ws-origins = 'https://a.example'", "(nats-ws-origins)"},
+		"first origins":         {pages, twoSites, "(nats-ws-origins)"},
+		"origins in place of *": {anySite, twoSites, "(nats-ws-origins)"},
+		"* in place of origins": {twoSites, anySite, "(nats-ws-origins)"},
 		"contradiction":         {listed, with(listed, "ice=10.0.0.7"), "cannot start this node; correct it and reload: --rmr"},
-		"split with a gap":      {listed, with(listed, "10.0.0.0/17,10.0.192.0/18"), "allow-from is narrower"},
 
-		"split range":           {listed, with(listed, "10.0.192.0/18,10.0.0.0/17,10.0.128.0/18"), ""},
-		"wider range":           {listed, with(listed, "10.0.0.0/8"), ""},
-		"further range":         {listed, with(listed, "192.168.0.0/24,10.0.0.0/16"), ""},
-		"removed list of http":  {with(listed, "10.0.0.0/16;http=10.0.0.7"), listed, ""},
-		"wider list of ssl":     {with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.0/8"), ""},
-		"ssl on loopback":       {localSSL + "allow-from = 'ice-ssl=10.0.0.7'", localSSL, ""},
-		"removed loopback":      {with(listed, "10.0.0.0/16,127.0.0.0/8"), listed, ""},
-		"list without exposure": {"", "allow-from = 'http=10.0.0.7'", ""},
-		"removed rules":         {"ice-allow = 'change=none'; rmr-allow = '*=none'", "", ""},
-		"spaces in rules":       {"rmr-allow = '1,2=none'", "rmr-allow = '1, 2 = none'", ""},
-		"listener on":           {listed, listed + "nats = ':4222'", ""},
-		"first origins":         {pages, twoSites, ""},
-		"* in place of origins": {twoSites, anySite, ""},
-		"respelled origins":     {twoSites, pages + "nats-ws-origins = 'https://B.example:443, https://a.example/'", ""},
-		"wildcard address":      {listed, listed + "ice = '0.0.0.0:10000'", ""},
-		"leaving loopback":      {"", listed, ""},
+		"reordered ranges":  {with(listed, "10.0.0.0/16,10.1.0.7"), with(listed, "10.1.0.7/32, 10.0.0.0/16"), ""},
+		"repeated range":    {listed, with(listed, "10.0.0.0/16,10.0.0.0/16"), ""},
+		"equal own list":    {listed, with(listed, "10.0.0.0/16;rmr=10.0.0.0/16"), ""},
+		"spaces in rules":   {"rmr-allow = '1,2=none'", "rmr-allow = '1, 2 = none'", ""},
+		"respelled origins": {twoSites, pages + "nats-ws-origins = 'https://B.example:443, https://a.example/'", ""},
+		"other settings":    {ssl, ssl + "timing = 'wan'", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before, after := strings.ReplaceAll(c.before, "; ", "\n"), strings.ReplaceAll(c.after, "; ", "\n")
@@ -206,20 +200,21 @@ func TestReloadThatAdmitsFewerClientsIsAProblemUntilItIsUndone(t *testing.T) {
 	}
 }
 
-func TestReloadInPlaceOfIceBoxReportsFewerClients(t *testing.T) {
+func TestReloadInPlaceOfIceBoxReportsChangedAccess(t *testing.T) {
 	const (
 		first   = "IceBox.Service.A=IceStormService,37:createIceStorm\nA.Transient=1\nA.TopicManager.Endpoints=tcp -h 127.0.0.1 -p 9000\n"
 		publish = "A.Publish.Endpoints=tcp -p 9001\n"
 		admin   = "Ice.Admin.InstanceName=box\nIce.Admin.Endpoints=tcp -p 9002\n"
 	)
 	n := planReloadable(t, "--ice-config", first+publish, "--icebox")
-	n.wantProblem(first+publish+"Floe.AllowFrom=10.0.0.0/24", "allow-from is narrower for ice)")
-	n.wantProblem(first+"A.Publish.Endpoints=tcp -h 127.0.0.1 -p 9001", "the listener ice leaves :9001")
+	n.wantProblem(first+publish+"Floe.AllowFrom=10.0.0.0/24", "(allow-from for ice)")
+	n.wantProblem(first+"A.Publish.Endpoints=tcp -h 127.0.0.1 -p 9001", "(the addresses of ice)")
 	n.wantProblem(strings.ReplaceAll(first+publish, "A", "B"), "lacks the service")
-	n.wantProblem(first+publish+admin, "")
+	n.wantProblem(first+publish+admin, "(the addresses of ice)")
+	n.wantProblem(publish+first, "")
 
 	const local = first + "A.Publish.Endpoints=tcp -h 127.0.0.1 -p 9001\n"
 	n = planReloadable(t, "--ice-config", local+admin, "--icebox")
-	n.wantProblem(local+admin+"Floe.AllowFrom=10.0.0.0/24", "allow-from is narrower for ice)")
-	n.wantProblem(local, "the listener ice leaves :9002")
+	n.wantProblem(local+admin+"Floe.AllowFrom=10.0.0.0/24", "(allow-from for ice)")
+	n.wantProblem(local, "(the addresses of ice)")
 }
