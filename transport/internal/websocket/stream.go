@@ -169,7 +169,9 @@ func (e *Encoder) Data(v net.Buffers, inPlace int) (rest net.Buffers) {
 			n := min(len(v[0]), size)
 			e.payload(v[0][:n], inPlace)
 			size -= n
-			if v[0] = v[0][n:]; len(v[0]) == 0 {
+
+			v[0] = v[0][n:]
+			if len(v[0]) == 0 {
 				v = v[1:]
 			}
 		}

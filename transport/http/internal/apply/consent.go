@@ -29,7 +29,9 @@ const exportAgain = "If the files are older than the cluster's settings, run flo
 // that it can still show the diff.
 func (p *applyPlan) report(ctx context.Context, observer Observer, d *desired) error {
 	harm := observer.Harm(ctx, p.all, p.after)
-	p.out.Losses, p.out.AtRisk, p.out.Gains = harm.Losses, harm.AtRisk, harm.Gains
+	p.out.Losses = harm.Losses
+	p.out.AtRisk = harm.AtRisk
+	p.out.Gains = harm.Gains
 	p.out.Warnings = append(p.out.Warnings, harm.Warnings[:min(len(harm.Warnings), maxWarnings)]...)
 
 	isExport := d.ownTokens != nil
