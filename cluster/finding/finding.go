@@ -4,7 +4,13 @@
 // The source that knows a fact chooses its code. No code is derived from a text.
 package finding
 
-import "slices"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"floe/topics/brief"
+)
 
 // Finding is one problem or warning.
 type Finding struct {
@@ -34,6 +40,20 @@ func (l *List) Add(code Code, texts ...string) {
 // Has reports whether a finding has that code.
 func (l List) Has(code Code) bool {
 	return slices.ContainsFunc(l, func(f Finding) bool { return f.Code == code })
+}
+
+// Sort sorts the findings by their texts.
+func (l List) Sort() {
+	slices.SortFunc(l, func(a, b Finding) int { return cmp.Compare(a.Text, b.Text) })
+}
+
+// Shorten sorts findings of one code, and replaces all but the first ten by one that counts them: "3 more " and then what.
+func (l List) Shorten(what string) List {
+	l.Sort()
+	if more := len(l) - brief.Usual; more > 1 {
+		return append(l[:brief.Usual], Finding{Code: l[0].Code, Text: fmt.Sprintf("%d more %s", more, what)})
+	}
+	return l
 }
 
 // Problems returns the texts of the problems, or nil.

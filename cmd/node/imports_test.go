@@ -67,7 +67,7 @@ var allowed = map[string]string{
 	"cluster":             "fsm cluster/atomicfile cluster/datadir cluster/finding cluster/helddir cluster/logstore cluster/wake cluster/internal/...",
 	"cluster/clustertest": "cluster cluster/logstore/...",
 	"cluster/datadir":     "cluster/atomicfile cluster/helddir",
-	"cluster/finding":     "",
+	"cluster/finding":     "topics/brief",
 	"cluster/logstore":    "cluster/atomicfile cluster/datadir cluster/helddir cluster/logstore cluster/wake cluster/internal/advice cluster/internal/owner",
 
 	"cluster/internal/raftnet/rafttest": "fsm cluster/internal/raftnet scripts/floetest/memnet", // only tests import it

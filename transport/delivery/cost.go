@@ -89,5 +89,5 @@ func (all *oddCosts) warnings() (found finding.List) {
 			topic, c.text, c.counted)
 		found = append(found, finding.Finding{Code: finding.Advice, Topic: topic, Text: text})
 	}
-	return shorten(found, "topics got events whose cost is no 32-bit integer")
+	return found.Shorten("topics got events whose cost is no 32-bit integer")
 }

@@ -50,7 +50,7 @@ func (h *Hub) downLinks() (problems finding.List) {
 			problems = r.appendIfDown(problems, v)
 		}
 	}
-	sortByText(problems)
+	problems.Sort()
 	return problems
 }
 

@@ -123,8 +123,8 @@ func waitingWarnings(ailments []ailment) finding.List {
 	for group, names := range random {
 		collections = append(collections, finding.Finding{Code: finding.Backlog, Topic: group.topic, Text: group.describe(names)})
 	}
-	return slices.Concat(shorten(warnings, "durable subscribers or queue groups do not take their events"),
-		shorten(collections, "topics do so"))
+	return slices.Concat(warnings.Shorten("durable subscribers or queue groups do not take their events"),
+		collections.Shorten("topics do so"))
 }
 
 // stuckProblems describes the durable subscribers that keep failing on one event.
@@ -135,7 +135,7 @@ func stuckProblems(ailments []ailment) finding.List {
 			heldUp = append(heldUp, finding.Finding{Code: finding.DeliveryStuck, Topic: a.name, Text: a.String()})
 		}
 	}
-	return shorten(heldUp, "subscribers or queue groups keep failing on an event")
+	return heldUp.Shorten("subscribers or queue groups keep failing on an event")
 }
 
 // failedProblems describes the events that await a replay.
@@ -148,8 +148,8 @@ func (h *Hub) failedProblems() finding.List {
 	for _, o := range h.budget.orphans.Load().list {
 		orphans = append(orphans, finding.Finding{Code: finding.EventsFailed, Topic: o.describe().Topic, Text: h.describeOrphan(o)})
 	}
-	return slices.Concat(shorten(files, "files with failed events are set aside in that directory; see floe failed list"),
-		shorten(orphans, "backlogs of removed receivers are set aside; see floe failed list"))
+	return slices.Concat(files.Shorten("files with failed events are set aside in that directory; see floe failed list"),
+		orphans.Shorten("backlogs of removed receivers are set aside; see floe failed list"))
 }
 
 // spoolProblems explains why durable topics refuse events for lack of a spool or of space in it.
@@ -183,7 +183,7 @@ func (h *Hub) spoolProblems() (problems finding.List) {
 	for _, b := range store.OverShare() {
 		add("the spool is full for a durable topic that has used its share, so that topic refuses events", b.Reader.Owner(), b.Events, b.Bytes)
 	}
-	return shorten(problems, "backlogs have used their share of the spool")
+	return problems.Shorten("backlogs have used their share of the spool")
 }
 
 // removalAdvice returns the clause for a receiver that floe never removes. An outage does not show that it is gone.

@@ -23,7 +23,7 @@ func (h *Hub) locatorProblems() (problems finding.List) {
 			"start a registry, or remove the subscriber with floe unsubscribe", r.label(), r.name, cause)
 		problems = append(problems, finding.Finding{Code: finding.DeliveryStuck, Topic: r.name, Text: text})
 	}
-	return shorten(problems, "subscribers wait for the locator")
+	return problems.Shorten("subscribers wait for the locator")
 }
 
 // locatorFailure returns the locator's last error, if events wait because of it and the failures span heldUpAfter. One

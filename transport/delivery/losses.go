@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/finding"
+	"floe/topics/brief"
 	"floe/transport/seldom"
 )
 
@@ -18,7 +19,7 @@ const (
 	// lossShown is how long the status lists a loss.
 	lossShown = 10 * time.Minute
 	// maxReported limits the status lines of one kind.
-	maxReported = 10
+	maxReported = brief.Usual
 	// refusalsLogged is how often the count of a subscriber that refuses events is logged.
 	refusalsLogged = 5 * time.Second
 )
@@ -216,8 +217,8 @@ func (all *losses) describe(node string) (found finding.List) {
 		}
 		found = append(found, f)
 	}
-	sortByText(found)
-	return slices.Concat(found, shorten(refusals, "subscribers refused and so lost events"), shorten(misses, "receivers missed oneway events"))
+	found.Sort()
+	return slices.Concat(found, refusals.Shorten("subscribers refused and so lost events"), misses.Shorten("receivers missed oneway events"))
 }
 
 func (s *lossSeries) describe(node string) string {
@@ -311,17 +312,4 @@ func eventCount(n int) string {
 		return "1 event"
 	}
 	return fmt.Sprintf("%d events", n)
-}
-
-// shorten sorts findings of one code, and counts those beyond maxReported.
-func shorten(found finding.List, what string) finding.List {
-	sortByText(found)
-	if more := len(found) - maxReported; more > 1 {
-		return append(found[:maxReported], finding.Finding{Code: found[0].Code, Text: fmt.Sprintf("%d more %s", more, what)})
-	}
-	return found
-}
-
-func sortByText(found finding.List) {
-	slices.SortFunc(found, func(a, b finding.Finding) int { return cmp.Compare(a.Text, b.Text) })
 }

@@ -13,6 +13,7 @@ import (
 
 	"floe/fsm"
 	"floe/topics"
+	"floe/topics/brief"
 )
 
 const (
@@ -66,12 +67,9 @@ func (f *Federation) Replacement(ctx context.Context, successor fsm.Peer) (fsm.R
 			op.Topics[name] = found[i].ID
 		}
 	}
-	if more := len(missing) - maxListed; more > 0 {
-		missing = append(missing[:maxListed], fmt.Sprintf("and %d more", more))
-	}
 	if len(missing) > 0 {
 		return op, fmt.Errorf("%w: %s; nothing was changed: restore or create each linked topic there, or unlink it here",
-			ErrNoTopic, strings.Join(missing, ", "))
+			ErrNoTopic, brief.List(missing, maxListed))
 	}
 	return op, nil
 }

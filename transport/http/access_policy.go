@@ -12,10 +12,10 @@ import (
 
 	"floe/fsm"
 	"floe/topics/access"
+	"floe/topics/brief"
 	"floe/transport/certs"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
-	"floe/transport/internal/brief"
 )
 
 func (s *grantService) policy(ctx context.Context, v *fsm.View, _ query) (api.AccessPolicy, error) {
@@ -98,7 +98,7 @@ func (s *grantService) suspensionWarnings(ctx context.Context, t plan.Transition
 		return found
 	})
 	if len(named) > 0 {
-		warnings = append(warnings, "this suspends NATS subscriptions until a grant permits them: "+brief.Join(named, ", "))
+		warnings = append(warnings, "this suspends NATS subscriptions until a grant permits them: "+brief.List(named, brief.Usual))
 	}
 	return warnings
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"floe/fsm"
+	"floe/topics/brief"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/diff"
 	"floe/transport/http/script"
@@ -210,9 +211,5 @@ func changedText(n int, thing string, shown []string) string {
 	if len(shown) == 0 {
 		return text
 	}
-	text += ": " + strings.Join(shown, ", ")
-	if more := n - len(shown); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
+	return text + ": " + strings.Join(shown, ", ") + brief.More(n-len(shown))
 }

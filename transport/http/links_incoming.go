@@ -13,9 +13,9 @@ import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/topics/brief"
 	"floe/transport/federation"
 	"floe/transport/http/api"
-	"floe/transport/internal/brief"
 )
 
 const (
@@ -80,7 +80,7 @@ func (s *incomingService) destroyWarning(ctx context.Context, v *fsm.View, destr
 		}
 	}
 	if len(named) > 0 {
-		parts = append(parts, brief.Join(named, ", "))
+		parts = append(parts, brief.List(named, brief.Usual))
 	}
 	if hidden > 0 {
 		parts = append(parts, api.Plural(hidden, "link")+" that your grant hides")

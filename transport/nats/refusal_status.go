@@ -11,14 +11,12 @@ import (
 	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/topics/access"
+	"floe/topics/brief"
 	"floe/transport/clients"
 )
 
-// The status has at most maxFindings lines of each kind, and names at most maxNamed clients in each.
-const (
-	maxFindings = 10
-	maxNamed    = 3
-)
+// A line of the status names at most maxNamed clients.
+const maxNamed = 3
 
 // restriction is a subscription that a grant or a role may keep from its messages. Clients with the same restriction,
 // such as the replicas of a program, share one line of the status.
@@ -86,10 +84,10 @@ func (s *Server) Findings() finding.List {
 		}
 	}
 	return slices.Concat(
-		shorten(stuck, "NATS subscriptions are refused for their role, and their queue groups have no worker"),
-		shorten(spare, "NATS subscriptions are refused as workers for their role"),
-		shorten(denied, "NATS subscriptions lack a grant"),
-		shorten(inactive, "NATS subscriptions were refused, and their clients must subscribe again"),
+		stuck.Shorten("NATS subscriptions are refused for their role, and their queue groups have no worker"),
+		spare.Shorten("NATS subscriptions are refused as workers for their role"),
+		denied.Shorten("NATS subscriptions lack a grant"),
+		inactive.Shorten("NATS subscriptions were refused, and their clients must subscribe again"),
 	)
 }
 
@@ -107,14 +105,10 @@ func (s *Server) nameClients(conns []*conn) string {
 		names = append(names, fmt.Sprintf("%s/%s (%s)", s.config.Node, c.ID(), about))
 	}
 
-	switch list := strings.Join(names, ", "); {
-	case len(conns) == 1:
-		return "NATS client " + list
-	case len(conns) > maxNamed:
-		return fmt.Sprintf("NATS clients %s and %d more", list, len(conns)-maxNamed)
-	default:
-		return "NATS clients " + list
+	if len(conns) == 1 {
+		return "NATS client " + names[0]
 	}
+	return "NATS clients " + strings.Join(names, ", ") + brief.More(len(conns)-len(names))
 }
 
 // describe names the subscription.
@@ -145,10 +139,9 @@ func (r restriction) describeDenied(who string) string {
 // workerFinding describes the refusal of a worker for some topics, which have no other worker if the code is a problem.
 func (r restriction) workerFinding(code finding.Code, who string, topics []string) finding.Finding {
 	found := finding.Finding{Code: code, Topic: topics[0]}
-	where := fmt.Sprintf("topic %.200q", topics[0])
+	where := fmt.Sprintf("topic %.200q", topics[0]) + brief.More(len(topics)-1)
 	if len(topics) > 1 {
 		found.Topic = ""
-		where += fmt.Sprintf(" and %d more", len(topics)-1)
 	}
 
 	effect := "other workers get the events"
@@ -163,14 +156,5 @@ func (r restriction) workerFinding(code finding.Code, who string, topics []strin
 
 	found.Text = fmt.Sprintf("%s: refused as a worker of queue group %q of %s, because %s has the role %s; %s; "+
 		"stop the client, or restart it with the role publish (%s)", who, r.Group, where, r.principal, r.role, effect, command)
-	return found
-}
-
-// shorten sorts findings of one code, and replaces all but the first maxFindings by their number.
-func shorten(found finding.List, what string) finding.List {
-	slices.SortFunc(found, func(a, b finding.Finding) int { return cmp.Compare(a.Text, b.Text) })
-	if more := len(found) - maxFindings; more > 1 {
-		return append(found[:maxFindings], finding.Finding{Code: found[0].Code, Text: fmt.Sprintf("%d more %s", more, what)})
-	}
 	return found
 }

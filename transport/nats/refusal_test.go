@@ -11,6 +11,7 @@ import (
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
+	"floe/topics/brief"
 )
 
 const refusedWorker = `-ERR 'Permissions Violation for Subscription to "orders" using queue "w": ` + workerNeedsRole + "'|"
@@ -254,9 +255,9 @@ func TestFindingsStayShortForManyClientsAndSubscriptions(t *testing.T) {
 			reader.talk(fmt.Sprintf("SUB s%d %[1]d|", i), violation("Subscription to", fmt.Sprint("s", i)))
 		}
 		warnings := n.server.Findings().Warnings()
-		want := fmt.Sprint(maxRefused-maxFindings, " more NATS subscriptions lack a grant")
-		if len(warnings) != maxFindings+1 || warnings[maxFindings] != want {
-			t.Errorf("warnings = %q, want %d and %q", warnings, maxFindings, want)
+		want := fmt.Sprint(maxRefused-brief.Usual, " more NATS subscriptions lack a grant")
+		if len(warnings) != brief.Usual+1 || warnings[brief.Usual] != want {
+			t.Errorf("warnings = %q, want %d and %q", warnings, brief.Usual, want)
 		}
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
-	"floe/transport/internal/brief"
+	"floe/topics/brief"
 	"floe/transport/nbi/internal/inventory"
 )
 
@@ -112,7 +112,7 @@ func (f *follower) fetch(ctx context.Context) (response, error) {
 	if err != nil {
 		return response{}, fmt.Errorf("%s: %w", f.url, err)
 	}
-	skipped := brief.Join(r.skipped, "; ")
+	skipped := brief.Join(r.skipped, "; ", brief.Usual)
 	if skipped != f.skipped && skipped != "" {
 		f.log.Warn("skipped invalid items in a manager's response", "source", f.manager, "reason", skipped)
 	}

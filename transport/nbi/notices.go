@@ -9,7 +9,7 @@ import (
 
 	"floe/cluster/finding"
 	"floe/routing/derive"
-	"floe/transport/internal/brief"
+	"floe/topics/brief"
 	"floe/transport/nbi/internal/inventory"
 )
 
@@ -26,7 +26,7 @@ func describe(items []derive.Item) string {
 	for i, it := range slices.SortedFunc(slices.Values(items), derive.Item.Compare) {
 		names[i] = it.String()
 	}
-	return brief.Join(names, ", ")
+	return brief.List(names, brief.Usual)
 }
 
 func (s *Sources) noteKept(manager string, items []derive.Item) {
@@ -142,7 +142,7 @@ func Findings(f *derive.Facts) (all finding.List) {
 	}
 	if len(running) > 0 {
 		all.Add(finding.RICInventory, "xApps that appmgr no longer lists keep their routes while they are reachable; "+
-			"register them again: "+brief.Join(running, ", "))
+			"register them again: "+brief.List(running, brief.Usual))
 	}
 	var withheld []derive.Item
 	for _, e := range f.Exceptions() {
@@ -156,7 +156,7 @@ func Findings(f *derive.Facts) (all finding.List) {
 	}
 	// Without a configuration, the platform's routes come from a route file, so omissions are expected.
 	if omitted := f.Omitted(); len(omitted) > 0 && !f.Config().Empty() {
-		all.Add(finding.Routes, "routes are left out: "+brief.Join(omitted, "; "))
+		all.Add(finding.Routes, "routes are left out: "+brief.Join(omitted, "; ", brief.Usual))
 	}
 	return all
 }

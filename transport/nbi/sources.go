@@ -11,7 +11,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/routing/derive"
-	"floe/transport/internal/brief"
+	"floe/topics/brief"
 )
 
 // fastRetries is the number of consecutive failures after which polling slows down.
@@ -142,7 +142,7 @@ func (s *Sources) delay(again bool, failures int) time.Duration {
 func (s *Sources) logOmitted(ctx context.Context) {
 	for logged := ""; ctx.Err() == nil; wake.After(ctx, time.Second) {
 		changed := s.config.Cluster.Changed()
-		text := brief.Join(s.config.Cluster.View().Routes.Facts.Omitted(), "; ")
+		text := brief.Join(s.config.Cluster.View().Routes.Facts.Omitted(), "; ", brief.Usual)
 		if text != logged && text != "" {
 			s.log.Warn("routes are left out", "routes", text)
 			wake.After(ctx, s.config.Every)

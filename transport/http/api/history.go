@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"floe/transport/internal/brief"
+	"floe/topics/brief"
 )
 
 // History lists the latest changes.
@@ -139,6 +139,6 @@ type Takeover struct {
 // Refusal returns the error of a restore that may not take over the clients in Taken.
 func (t Takeover) Refusal() error {
 	return &Error{Kind: InUse, Message: "this restore would take over the clients of another cluster, which may still run where this " +
-		"machine cannot reach it: " + brief.Join(t.Taken, ", ") + "; nothing was changed. If that cluster is gone, add --take-over; " +
+		"machine cannot reach it: " + brief.List(t.Taken, brief.Usual) + "; nothing was changed. If that cluster is gone, add --take-over; " +
 		"for a rehearsal, add --standby (over HTTP: takeover or standby)"}
 }

@@ -12,7 +12,7 @@ import (
 	"floe/cluster/finding"
 	"floe/cluster/wake"
 	"floe/fsm"
-	"floe/transport/internal/brief"
+	"floe/topics/brief"
 )
 
 // This file gives up the IP addresses of an app whose process has ended, because another program may get them. See "An
@@ -118,7 +118,7 @@ func (m *Manager) reportEnded(v *fsm.View, all *finding.List) {
 
 	if len(ended) > 0 {
 		all.Add(finding.Advice, "RMR applications have ended, or a proxy in front of them has restarted, so their IP addresses get no tables; "+
-			"remove one that is gone with floe routes forget NAME, and add one that still runs as a listener: "+brief.Join(ended, ", "))
+			"remove one that is gone with floe routes forget NAME, and add one that still runs as a listener: "+brief.List(ended, brief.Usual))
 	}
 }
 

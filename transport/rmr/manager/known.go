@@ -7,8 +7,8 @@ import (
 	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/topics/brief"
 	"floe/transport/internal/appaddr"
-	"floe/transport/internal/brief"
 )
 
 // platformPrefix starts the names of the Services of a stock RIC's platform. Some of them, such as a new E2 termination
@@ -152,25 +152,25 @@ func (m *Manager) codedWarnings() (all finding.List) {
 	}
 	if len(unregistered) > 0 {
 		all.Add(finding.Advice, "RMR applications that are not registered with appmgr got the platform's table in place of their "+
-			"seed files; register them, or restart them with RMR_RTG_SVC=-1 to keep those files: "+brief.Join(unregistered, ", "))
+			"seed files; register them, or restart them with RMR_RTG_SVC=-1 to keep those files: "+brief.List(unregistered, brief.Usual))
 	}
 	m.reportIgnored(v, &all)
 	m.reportEnded(v, &all)
 	if len(forgotten) > 0 {
 		all.Add(finding.Advice, "xApps are running, but their forgotten subscriptions have no routes; "+
-			"let them register or subscribe again: "+brief.Join(forgotten, ", "))
+			"let them register or subscribe again: "+brief.List(forgotten, brief.Usual))
 	}
 	if len(sharing) > 0 {
 		all.Add(finding.Advice, "RMR applications share their control port with another, so they can miss route changes and still show as current; "+
-			"give each its own RMR_CTL_PORT, and remove a stopped one with floe routes forget --force NAME: "+brief.Join(sharing, ", "))
+			"give each its own RMR_CTL_PORT, and remove a stopped one with floe routes forget --force NAME: "+brief.List(sharing, brief.Usual))
 	}
 	if len(displaced) > 0 {
 		all.Add(finding.Advice, "processes with another cluster's route table have the addresses of RMR applications, and get no tables "+
 			"(see floe routes apps); remove these applications with floe routes forget NAME, and restart such a process if it belongs here: "+
-			brief.Join(displaced, ", "))
+			brief.List(displaced, brief.Usual))
 	}
 	if len(doubtful) > 0 {
-		all.Add(finding.Advice, deletedMEIDsHint+": "+brief.Join(doubtful, ", "))
+		all.Add(finding.Advice, deletedMEIDsHint+": "+brief.List(doubtful, brief.Usual))
 	}
 	return all
 }

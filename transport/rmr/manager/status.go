@@ -14,7 +14,7 @@ import (
 	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/routing/derive"
-	"floe/transport/internal/brief"
+	"floe/topics/brief"
 )
 
 // AppStatus describes the table delivery to one app.
@@ -281,7 +281,7 @@ func Findings(v *fsm.View) (all finding.List) {
 	}
 	if len(waiting) > 0 {
 		all.Add(finding.AppUnreachable, "RMR applications have not acknowledged a route table; they may be down, or run with "+
-			"RMR_RTG_SVC=-1 (see floe routes apps): "+brief.Join(waiting, ", "))
+			"RMR_RTG_SVC=-1 (see floe routes apps): "+brief.List(waiting, brief.Usual))
 	}
 	reportOmittedTopics(v, &all)
 	blocking := blockingReceivers(v)
@@ -289,11 +289,11 @@ func Findings(v *fsm.View) (all finding.List) {
 	if len(withdrawn) > 0 {
 		all.Add(finding.AppUnreachable, "unreachable applications get no copies from derived routes, until they return; "+
 			"if one will not, remove it at appmgr or e2mgr, or its subscriptions with floe routes forget HOST:PORT: "+
-			brief.Join(withdrawn, ", "))
+			brief.List(withdrawn, brief.Usual))
 	}
 	if len(blocking) > 0 {
 		all.Add(finding.AppUnreachable, "routes still lead to unreachable applications, so each message can block its sender for seconds; "+
-			"start them, or change those routes (see floe routes show): "+brief.Join(blocking, ", "))
+			"start them, or change those routes (see floe routes show): "+brief.List(blocking, brief.Usual))
 	}
 	return all
 }
@@ -339,5 +339,5 @@ func (m *Manager) Problems() []string {
 	if len(lost) == 0 || v.Distribution.Standby {
 		return nil
 	}
-	return []string{"RMR applications of the RIC are unreachable (see floe routes apps): " + brief.Join(lost, ", ")}
+	return []string{"RMR applications of the RIC are unreachable (see floe routes apps): " + brief.List(lost, brief.Usual)}
 }

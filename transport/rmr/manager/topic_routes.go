@@ -7,8 +7,8 @@ import (
 	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/routing"
+	"floe/topics/brief"
 	"floe/transport/internal/appaddr"
-	"floe/transport/internal/brief"
 )
 
 // reportOmittedTopics adds a problem if the apps' tables lack routes to topics, because no listener takes those messages.
@@ -35,7 +35,7 @@ func reportOmittedTopics(v *fsm.View, all *finding.List) {
 
 	if len(omitted) > 0 {
 		all.Add(finding.Routes, "topics get no messages from RMR applications, because no node has the listener rmr-topics; "+
-			"open it (--listeners, --rmr-topics), or remove their routes: "+brief.Join(slices.Sorted(maps.Keys(omitted)), ", "))
+			"open it (--listeners, --rmr-topics), or remove their routes: "+brief.List(slices.Sorted(maps.Keys(omitted)), brief.Usual))
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 
 	"floe/cluster/finding"
 	"floe/fsm"
+	"floe/topics/brief"
 	"floe/transport/internal/appaddr"
-	"floe/transport/internal/brief"
 )
 
 // This file leaves the unregistered apps of a RIC on their seed tables. A request does not show whether its sender has
@@ -130,7 +130,7 @@ func (m *Manager) reportIgnored(v *fsm.View, all *finding.List) {
 
 	slices.Sort(ignored)
 	all.Add(finding.Advice, "RMR applications that are not registered with appmgr get no table, and use their seed files or wait; "+
-		"register them, or add them as listeners: "+brief.Join(slices.Compact(ignored), ", "))
+		"register them, or add them as listeners: "+brief.List(slices.Compact(ignored), brief.Usual))
 }
 
 // withListenerCommand returns an app's name with the command that serves it at a control address.

@@ -16,7 +16,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +25,7 @@ import (
 	"floe/cluster/presence"
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/topics/brief"
 	"floe/transport/resolve"
 	"floe/transport/rmr/internal/reach"
 )
@@ -288,10 +288,10 @@ func (p *Prober) decideMembers(ctx context.Context) {
 		return
 	}
 	if len(op.Dead) > 0 {
-		p.log.Warn("unreachable endpoints withdrawn from tables", "endpoints", abbreviate(op.Dead))
+		p.log.Warn("unreachable endpoints withdrawn from tables", "endpoints", brief.List(op.Dead, brief.Usual))
 	}
 	if len(op.Alive) > 0 {
-		p.log.Info("endpoints restored to tables", "endpoints", abbreviate(op.Alive))
+		p.log.Info("endpoints restored to tables", "endpoints", brief.List(op.Alive, brief.Usual))
 	}
 }
 
@@ -314,12 +314,4 @@ func (p *Prober) verdict() fsm.SetProbed {
 	}
 	p.problem = problem
 	return op
-}
-
-// abbreviate shortens a list of names for a log line.
-func abbreviate(names []string) []string {
-	if len(names) > 10 {
-		return append(slices.Clone(names[:10]), fmt.Sprintf("and %d more", len(names)-10))
-	}
-	return names
 }

@@ -11,6 +11,7 @@ import (
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/topics/brief"
 	"floe/transport/rmr/internal/reach"
 )
 
@@ -150,7 +151,7 @@ func (p *Prober) decideCopies(ctx context.Context) {
 		p.log.Info("all receivers get their copies again")
 		return
 	}
-	p.log.Warn("unreachable receivers get no copies", "endpoints", abbreviate(silent))
+	p.log.Warn("unreachable receivers get no copies", "endpoints", brief.List(silent, brief.Usual))
 }
 
 func (p *Prober) copiesVerdict() (silent []string, changed bool) {

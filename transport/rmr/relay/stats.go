@@ -2,10 +2,11 @@ package relay
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"floe/topics/brief"
 )
 
 // Stats holds a Relay's counters since it was created.
@@ -122,31 +123,23 @@ func (s Stats) Problem() string {
 		}
 	}
 	if len(losing) > 0 {
-		problems = append(problems, "RMR messages were dropped recently because "+abbreviate(losing)+
+		problems = append(problems, "RMR messages were dropped recently because "+brief.List(losing, maxNamed)+
 			" can't be reached: start the application, or change the routes")
 	}
 	if len(missed) > 0 {
-		problems = append(problems, "RMR messages were dropped in the last ten minutes because "+abbreviate(missed)+
+		problems = append(problems, "RMR messages were dropped in the last ten minutes because "+brief.List(missed, maxNamed)+
 			" could not be reached: check that the application runs, and why it was down")
 	}
 	if len(overflowed) > 0 {
-		problems = append(problems, "RMR messages were dropped in the last ten minutes because "+abbreviate(overflowed)+
+		problems = append(problems, "RMR messages were dropped in the last ten minutes because "+brief.List(overflowed, maxNamed)+
 			" did not read them in time: restart the application if it hangs, add instances to its group, "+
 			"or give it a link and a message type of its own")
 	}
 	if len(detoured) > 0 {
-		problems = append(problems, "RMR messages for "+abbreviate(detoured)+
+		problems = append(problems, "RMR messages for "+brief.List(detoured, maxNamed)+
 			" go through another node, because this one cannot connect: check its network and firewall")
 	}
 	return strings.Join(problems, "; ")
-}
-
-func abbreviate(names []string) string {
-	text := strings.Join(names[:min(len(names), maxNamed)], ", ")
-	if more := len(names) - maxNamed; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
 }
 
 func (e *endpoint) stats() EndpointStats {

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"floe/cluster"
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/icebox/iceimport"
+	"floe/topics/brief"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
@@ -121,11 +121,7 @@ func (l *Launch) undeliverable(ctx context.Context, db *api.ImportIceStorm) (lin
 		}
 	}
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
-		names := byReason[reason]
-		if more := len(names) - maxNamed; more > 0 {
-			names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
-		}
-		lines = append(lines, strings.Join(names, ", ")+": "+reason)
+		lines = append(lines, brief.List(byReason[reason], maxNamed)+": "+reason)
 	}
 	return lines
 }

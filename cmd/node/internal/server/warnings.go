@@ -14,6 +14,7 @@ import (
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/topics/access"
+	"floe/topics/brief"
 	"floe/transport/http"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
@@ -195,10 +196,7 @@ func (r remoteRanges) String() string {
 		}
 		texts = append(texts, p.String())
 	}
-	if more := len(texts) - 2*maxNamed; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(texts[:2*maxNamed], ", "), more)
-	}
-	return strings.Join(texts, ", ")
+	return brief.List(texts, 2*maxNamed)
 }
 
 // maxNamed limits the links or nodes that one warning names.
@@ -234,11 +232,7 @@ func nameSome(noun string, names []string) string {
 	if len(names) > 1 {
 		noun += "s"
 	}
-	text := noun + " " + strings.Join(names[:min(len(names), maxNamed)], ", ")
-	if more := len(names) - maxNamed; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
+	return noun + " " + brief.List(names, maxNamed)
 }
 
 // logWarnings logs each listener warning when it first applies. Authentication may be turned on at any time, and a new

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"floe/topics/brief"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
-	"floe/transport/internal/brief"
 	"floe/transport/slice"
 )
 
@@ -80,7 +80,7 @@ func (p *applyPlan) wideningRefusal(isComplete bool) string {
 	}
 
 	if principals := p.transition().Gainers(p.out.Gains); isComplete && len(principals) > 0 {
-		return "the grants in the files would widen the access of " + brief.Join(principals, ", ") + "; nothing was changed. " +
+		return "the grants in the files would widen the access of " + brief.List(principals, brief.Usual) + "; nothing was changed. " +
 			exportAgain + plan.PermitWidening
 	}
 	return ""
@@ -113,7 +113,7 @@ func (p *applyPlan) cutOff(ctx context.Context, observer Observer) []string {
 func (p *applyPlan) lossRefusal() string {
 	var harms []string
 	if len(p.out.CutOff) > 0 {
-		harms = append(harms, "may cut off "+brief.Join(p.out.CutOff, ", "))
+		harms = append(harms, "may cut off "+brief.List(p.out.CutOff, brief.Usual))
 	}
 
 	var backlogs []string
@@ -121,7 +121,7 @@ func (p *applyPlan) lossRefusal() string {
 		backlogs = append(backlogs, d.Backlog())
 	}
 	if len(backlogs) > 0 {
-		harms = append(harms, "set a weaker policy, which may discard "+brief.Join(backlogs, ", "))
+		harms = append(harms, "set a weaker policy, which may discard "+brief.List(backlogs, brief.Usual))
 	}
 
 	if len(harms) == 0 {

@@ -10,6 +10,7 @@ import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/topics/brief"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/diff"
 	"floe/transport/http/internal/linktarget"
@@ -334,7 +335,7 @@ func (g *graphPlan) warnOfUnlisted() {
 		return
 	}
 	first := g.unlisted[0]
-	links := fmt.Sprintf("the link from %q to %q%s", first.From, first.To, andMore(len(g.unlisted)-1))
+	links := fmt.Sprintf("the link from %q to %q%s", first.From, first.To, brief.More(len(g.unlisted)-1))
 	g.warn("not in the files, but kept: %s; --prune removes no link to another Ice server, so use floe unlink", links)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"floe/fsm"
 	"floe/topics/access"
+	"floe/topics/brief"
 	"floe/topics/subject"
 	"floe/transport/http/api"
 )
@@ -87,7 +88,7 @@ func (d *desiredKeeps) checkExceptions(principals []string) error {
 		return nil
 	}
 	return errorf(api.BadRequest, "because of \"keep tokens\", deleting the line for %s%s would not remove its grant; nothing was changed. Add this line: %s",
-		access.Token(lacking[0]), andMore(len(lacking)-1), keepTokensExcept(lacking))
+		access.Token(lacking[0]), brief.More(len(lacking)-1), keepTokensExcept(lacking))
 }
 
 // warnOfKeptGrants warns once, as warnOfUnlisted does.
@@ -97,7 +98,7 @@ func (p *applyPlan) warnOfKeptGrants(principals []string) {
 	}
 	name, _ := access.TokenName(principals[0])
 	p.warn("not in the files, but kept: the grant of %s%s; to prune it, add --except %s to the line \"keep tokens\"",
-		principals[0], andMore(len(principals)-1), name)
+		principals[0], brief.More(len(principals)-1), name)
 }
 
 // keepTokensLine returns the command with which an export leaves later tokens to those who add them. It excepts the

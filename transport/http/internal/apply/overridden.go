@@ -8,8 +8,8 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/topics/brief"
 	"floe/transport/internal/appaddr"
-	"floe/transport/internal/brief"
 )
 
 // OverriddenWarning names the derived routes and the RANs that take precedence over records of u, or returns "".
@@ -27,11 +27,11 @@ func OverriddenWarning(v *fsm.View, u routing.Update) string {
 	var parts []string
 	if len(routes) > 0 {
 		slices.Sort(routes)
-		parts = append(parts, "derived routes take precedence over loaded ones: "+brief.Join(slices.Compact(routes), ", "))
+		parts = append(parts, "derived routes take precedence over loaded ones: "+brief.List(slices.Compact(routes), brief.Usual))
 	}
 	if len(rans) > 0 {
 		parts = append(parts, "messages still go to the E2 termination that e2mgr assigned, until e2mgr or floe routes forget removes it: "+
-			brief.Join(rans, ", "))
+			brief.List(rans, brief.Usual))
 	}
 	return strings.Join(parts, "; ")
 }

@@ -120,14 +120,6 @@ func matchesAny(patterns []string, topic string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { return subject.Matches(pattern, name) })
 }
 
-// andMore returns the end of a list of which only the first item is shown.
-func andMore(count int) string {
-	if count == 0 {
-		return ""
-	}
-	return fmt.Sprintf(" and %d more", count)
-}
-
 // removesOrReplaces reports whether the described plan does more than add.
 func (p *applyPlan) removesOrReplaces() bool {
 	isNoAddition := func(c api.Change) bool { return c.Op != "create" && c.Op != "link" && c.Op != "subscribe" }

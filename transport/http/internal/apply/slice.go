@@ -9,9 +9,9 @@ import (
 
 	"floe/fsm"
 	"floe/topics/access"
+	"floe/topics/brief"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
-	"floe/transport/internal/brief"
 	"floe/transport/slice"
 )
 
@@ -123,7 +123,7 @@ func (p *applyPlan) sliceOps(d *desiredSlice) ([]fsm.Op, error) {
 		}
 		// The rest cannot be kept, since the definitions compile only as a whole. The files may be an old export.
 		p.sliceRefusal = fmt.Sprintf("the files would replace the Slice definitions, and do not name %s; nothing was changed. "+
-			"Add that to the files, or remove it with --prune --only %s", brief.Join(unnamed, ", "), kindSlice)
+			"Add that to the files, or remove it with --prune --only %s", brief.List(unnamed, brief.Usual), kindSlice)
 	}
 	return []fsm.Op{d.slice.Op()}, checkSliceVersion(p.all)
 }
@@ -161,7 +161,7 @@ func checkSliceVersion(v *fsm.View) error {
 	}
 	remedy := "it rises by itself once all nodes run this release"
 	if len(older) > 0 {
-		remedy = "upgrade floe on " + brief.Join(older, ", ") + ", and the version rises by itself"
+		remedy = "upgrade floe on " + brief.List(older, brief.Usual) + ", and the version rises by itself"
 	}
 	return errorf(api.Version, "Slice definitions need cluster version %d, and the cluster is at %d; nothing was changed. To load them, %s",
 		fsm.Version12, v.Version, remedy)
@@ -184,11 +184,11 @@ func SliceLines(d slice.Difference) (removed, added, warnings []string) {
 func sliceWarnings(d slice.Difference) (warnings []string) {
 	if len(d.Ambiguous) > 0 {
 		warnings = append(warnings, "several interfaces define these operations differently, so their events cannot be converted: "+
-			brief.Join(d.Ambiguous, ", ")+"; choose with --interface [TOPIC=]NAME")
+			brief.List(d.Ambiguous, brief.Usual)+"; choose with --interface [TOPIC=]NAME")
 	}
 	if len(d.AmbiguousElsewhere) > 0 {
 		warnings = append(warnings, "several interfaces define these operations differently, so they are converted only on the "+
-			"topics that --interface names: "+brief.Join(d.AmbiguousElsewhere, ", "))
+			"topics that --interface names: "+brief.List(d.AmbiguousElsewhere, brief.Usual))
 	}
 	return warnings
 }

@@ -7,8 +7,8 @@ import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/topics/brief"
 	"floe/transport/http/api"
-	"floe/transport/internal/brief"
 )
 
 // maxNotReverted limits the changes that [NotReverted] names one by one.
@@ -24,7 +24,7 @@ func NotReverted(all *fsm.View, viewer *access.Permissions, index uint64, revert
 			"ask an administrator, whose floe history --json lists the links of each destroyed topic", api.Plural(n, "link")))
 	}
 	if names := withLostSubscribers(all, changes, revert); len(names) > 0 {
-		warnings = append(warnings, "not reverted: the removal of subscribers with "+brief.Join(names, ", ")+
+		warnings = append(warnings, "not reverted: the removal of subscribers with "+brief.List(names, brief.Usual)+
 			", because the topic was created again or they have lost access; they must subscribe again")
 	}
 
@@ -45,7 +45,7 @@ func NotReverted(all *fsm.View, viewer *access.Permissions, index uint64, revert
 	}
 	if len(names) > 0 {
 		slices.Sort(names)
-		warnings = append(warnings, "not reverted: changes of the subscribers of "+brief.Join(slices.Compact(names), ", "))
+		warnings = append(warnings, "not reverted: changes of the subscribers of "+brief.List(slices.Compact(names), brief.Usual))
 	}
 	return warnings
 }

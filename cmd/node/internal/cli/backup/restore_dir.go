@@ -22,6 +22,7 @@ import (
 	"floe/cmd/node/internal/server"
 	"floe/fsm"
 	"floe/topics"
+	"floe/topics/brief"
 	"floe/transport/delivery"
 	"floe/transport/http"
 	"floe/transport/http/api"
@@ -124,7 +125,7 @@ func downgradeWarnings(content, restored *fsm.View) []string {
 	}
 	return []string{fmt.Sprintf("renewed tokens keep their former secrets, which needs cluster version %d, so an earlier release cannot "+
 		"start on this directory; to downgrade, start this release, retire those secrets, and restore again: %s",
-		restored.Version, shortList(commands))}
+		restored.Version, brief.List(commands, listedItems))}
 }
 
 func openForRestore(dir string) (*cluster.Restore, error) {

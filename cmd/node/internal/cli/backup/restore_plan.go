@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/fsm"
+	"floe/topics/brief"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -104,7 +103,7 @@ func printReplaced(s *command.Session, old, next *fsm.View, plan api.Plan) {
 	names, links, subscribers := removedBy(plan)
 	list := func(what string, items []string) {
 		if len(items) > 0 {
-			console.Fprintf(s.Out, "removes %s: %s\n", what, shortList(items))
+			console.Fprintf(s.Out, "removes %s: %s\n", what, brief.List(items, listedItems))
 		}
 	}
 	list("topics", names)
@@ -129,7 +128,7 @@ func printReplaced(s *command.Session, old, next *fsm.View, plan api.Plan) {
 	}
 	list("backlogs", discarded)
 	if len(setAside) > 0 {
-		console.Fprintf(s.Out, "backlogs set aside for floe failed replay: %s\n", shortList(setAside))
+		console.Fprintf(s.Out, "backlogs set aside for floe failed replay: %s\n", brief.List(setAside, listedItems))
 	}
 	rest := replacementOf(old, next, plan)
 	list("or changes policies", rest.Policies)
@@ -182,11 +181,5 @@ func totals(v *fsm.View) (links, subscribers, groups int) {
 	return links, subscriptions - groups, groups
 }
 
-// shortList joins the first items, and counts the rest.
-func shortList(items []string) string {
-	const shown = 20
-	if len(items) <= shown {
-		return strings.Join(items, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(items[:shown], ", "), len(items)-shown)
-}
+// listedItems is how many items of each list a restore prints.
+const listedItems = 20

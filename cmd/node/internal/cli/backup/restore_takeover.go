@@ -3,6 +3,7 @@ package backup
 import (
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
+	"floe/topics/brief"
 	"floe/transport/http/api"
 )
 
@@ -21,7 +22,7 @@ func checkTakeover(s *command.Session, c *command.Call, plan api.Plan) error {
 func printPlannedTakeover(s *command.Session, t *api.Takeover) {
 	switch {
 	case takesOver(t):
-		console.Fprintf(s.Out, "takes over these clients, even from a running cluster that it cannot reach: %s\n", shortList(t.Taken))
+		console.Fprintf(s.Out, "takes over these clients, even from a running cluster that it cannot reach: %s\n", brief.List(t.Taken, listedItems))
 	case t != nil && t.Original != "":
 		console.Fprintf(s.Out, "puts the restored cluster in standby, which holds back its route tables and events: %s\n", t.Original)
 	}
@@ -53,11 +54,11 @@ func printTakeover(s *command.Session, t api.Takeover) {
 		when = "then "
 	}
 	if len(t.Apps) > 0 {
-		s.Linef("these RMR applications %sget the routes of this state: %s", when, shortList(t.Apps))
+		s.Linef("these RMR applications %sget the routes of this state: %s", when, brief.List(t.Apps, listedItems))
 	}
 	if len(t.Ended) > 0 {
 		s.Linef("these RMR applications had ended, and get no routes at their former IP addresses; %srestart those that run: %s",
-			when, shortList(t.Ended))
+			when, brief.List(t.Ended, listedItems))
 	}
 }
 

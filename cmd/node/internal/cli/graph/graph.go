@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/topics/brief"
 	"floe/transport/http/draw"
 )
 
@@ -51,12 +51,8 @@ func runGraph(ctx context.Context, s *command.Session, c *command.Call) error {
 // briefList quotes the first few names.
 func briefList(names []string) string {
 	var quoted []string
-	const listed = 10
-	for _, name := range names[:min(len(names), listed)] {
+	for _, name := range names {
 		quoted = append(quoted, strconv.Quote(name))
 	}
-	if more := len(names) - len(quoted); more > 0 {
-		quoted = append(quoted, fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(quoted, ", ")
+	return brief.List(quoted, brief.Usual)
 }

@@ -13,6 +13,7 @@ import (
 	"floe/cluster/finding"
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
+	"floe/topics/brief"
 	"floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
@@ -203,11 +204,5 @@ func printTopicRows(s *command.Session, rows []*topicRow) {
 
 // namesCell lists the first few names, and counts the others.
 func namesCell(names []string) string {
-	switch {
-	case len(names) == 0:
-		return "-"
-	case len(names) > namesInCell:
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:namesInCell], ", "), len(names)-namesInCell)
-	}
-	return strings.Join(names, ", ")
+	return cmp.Or(brief.List(names, namesInCell), "-")
 }
