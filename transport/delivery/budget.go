@@ -69,8 +69,8 @@ type Budget struct {
 
 	orphans atomic.Pointer[orphanage] // replaced under the hub's lock
 
-	// recording is a semaphore with one slot, for the queue group that sets events aside. The budget does not count their
-	// lines, so the other groups must not prepare theirs meanwhile.
+	// recording is a semaphore with one slot, for the receiver that is in writeFailed. The budget does not count its
+	// lines, so other receivers must not prepare theirs meanwhile.
 	recording chan struct{}
 
 	stopKeeping func() // see keepLosses; may be nil

@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"floe/fsm"
-	"floe/transport/internal/failed"
 )
 
 // The sender of a durable queue group reports these errors, so that the status can name the remedy.
@@ -121,93 +119,6 @@ func (r *Receiver) foundWorker() {
 	if r.failures.state == retrying && errors.Is(r.failures.last.failure.Err, ErrNoWorker) {
 		r.reached()
 	}
-}
-
-// Refusal is an event that is to be set aside, and the reason.
-type Refusal struct {
-	Event *Event
-	Cause error
-}
-
-// TrySetAside moves events in flight to the file of failed events, and waits for one sync. After an error, they are all
-// still in flight.
-func (r *Receiver) TrySetAside(refused []Refusal) error {
-	refused, arrivals := r.keepInFlight(refused)
-	if len(refused) == 0 {
-		return nil
-	}
-	path, err := r.writeRefused(refused, arrivals)
-	if err != nil {
-		return notSetAside{err}
-	}
-	r.log.Error("a batch of events that a queue group has failed on is set aside",
-		"topic", r.name, "group", r.group, "events", len(refused), "error", listCauses(refused), "file", path)
-
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.failures.state == closed {
-		return nil
-	}
-	for _, refusal := range refused {
-		r.queue.moveToFront(refusal.Event)
-		r.queue.Lose(1, Refused)
-	}
-	r.reached()
-	r.settle()
-	return nil
-}
-
-// maxLoggedCauses limits the causes in the log line of one batch.
-const maxLoggedCauses = 8
-
-// listCauses returns the first distinct causes of a batch.
-func listCauses(refused []Refusal) string {
-	var causes []string
-	for _, refusal := range refused {
-		cause := fmt.Sprint(refusal.Cause)
-		if slices.Contains(causes, cause) {
-			continue
-		}
-		if len(causes) == maxLoggedCauses {
-			causes = append(causes, "and others")
-			break
-		}
-		causes = append(causes, cause)
-	}
-	return strings.Join(causes, "; ")
-}
-
-// writeRefused appends events in flight to the receiver's file of failed events.
-func (r *Receiver) writeRefused(refused []Refusal, arrivals []time.Time) (path string, err error) {
-	r.hub.budget.recording <- struct{}{}
-	defer func() { <-r.hub.budget.recording }()
-
-	var lines []byte
-	for i, refusal := range refused {
-		ev, err := r.Load(refusal.Event)
-		if err != nil {
-			return "", err
-		}
-		lines = append(lines, r.record(ev, arrivals[i])...)
-	}
-	return r.writeFailed(failed.Kind{}, lines)
-}
-
-// keepInFlight returns those of the events that are in flight, and their arrival times. They stay valid if the receiver closes.
-func (r *Receiver) keepInFlight(refused []Refusal) (kept []Refusal, arrivals []time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.failures.state == closed {
-		return nil, nil
-	}
-	for _, refusal := range refused {
-		if i := r.queue.indexOfSent(refusal.Event); i >= 0 {
-			refusal.Event.Keep()
-			kept = append(kept, refusal)
-			arrivals = append(arrivals, time.Unix(0, r.queue.sent.entries()[i].At+r.queue.store.Correction()))
-		}
-	}
-	return kept, arrivals
 }
 
 // RetryNow ends the receiver's backoff, if it is in one.

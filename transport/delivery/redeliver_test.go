@@ -44,7 +44,7 @@ func TestFailedEventNamesItsRecipient(t *testing.T) {
 			return fmt.Append(nil, topic, " ", to.Identity.Name)
 		},
 	}}}
-	if got := r.record(event("e", nil), time.Time{}); string(got) != "a s" {
+	if got, err := r.record(failedEvent{Refusal: Refusal{Event: event("e", nil)}}); err != nil || string(got) != "a s" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,8 +62,7 @@ func (r *Receiver) refuse(refusal Refusal) {
 
 // dropRefused needs r.mu.
 func (r *Receiver) dropRefused(refusal Refusal) {
-	r.queue.moveToFront(refusal.Event)
-	r.queue.Lose(1, Refused)
+	r.removeFailed(refusal.Event, Refused)
 	r.reportLoss(lostByRefusal, 1, fmt.Sprint(refusal.Cause))
 }
 
@@ -79,25 +79,18 @@ func setAllRefusedAside(ctx context.Context, refusing map[*Receiver]Failure) {
 	}
 }
 
-// refusedEvent is a refusal on its way to the file.
-type refusedEvent struct {
-	Refusal
-	mayDrop bool
-	// err is why the event was not written, or nil.
-	err error
-}
-
 // setRefusedAside gives an outcome to one or more of the first n refused events, and returns their number.
 func (r *Receiver) setRefusedAside(n int) int {
 	r.mu.Lock()
 	first := r.refused[:n]
 	r.mu.Unlock()
-	first, arrivals := r.keepInFlight(first)
-	if len(first) < n { // the receiver is closed, and its cursor has the events
+	batch := r.keepInFlight(first)
+	if len(batch) < n { // the receiver is closed, and its cursor has the events
 		return n
 	}
 
-	batch, path := r.writeInSpareRoom(first, arrivals)
+	path := r.failedPath(failed.Kind{})
+	batch = r.writeInSpareRoom(path, batch)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.refused = r.refused[len(batch):]
@@ -110,51 +103,47 @@ func (r *Receiver) setRefusedAside(n int) int {
 	return len(batch)
 }
 
-// writeInSpareRoom appends the first events to the receiver's file, as far as they have room.
-func (r *Receiver) writeInSpareRoom(refused []Refusal, arrivals []time.Time) (batch []refusedEvent, path string) {
+// writeInSpareRoom appends the first events to a file, as far as they have room, and returns those with their outcomes.
+func (r *Receiver) writeInSpareRoom(path string, refused []failedEvent) (batch []failedEvent) {
 	var lines []byte
 	room := r.hub.budget.spareRoom()
-	for i := 0; i < len(refused) && len(lines) < refusedBytes; i++ {
+	for _, e := range refused {
 		r.mu.Lock()
-		next := refusedEvent{Refusal: refused[i], mayDrop: r.mayDrop(refused[i].Event)}
+		e.mayDrop = r.mayDrop(e.Event)
 		r.mu.Unlock()
 
-		var line []byte
-		loaded, err := r.Load(next.Event)
-		if err == nil {
-			line = r.record(loaded, arrivals[i])
-		}
+		line, err := r.record(e)
 		switch {
 		case err != nil:
-			next.err = err
-		case next.mayDrop && int64(len(lines)+len(line)) > room:
-			next.err = backlog.ErrNoBeside
+			e.err = err
+		case e.mayDrop && int64(len(lines)+len(line)) > room:
+			e.err = backlog.ErrNoBeside
 		default:
 			lines = append(lines, line...)
 		}
-		batch = append(batch, next)
-	}
-	if len(lines) == 0 {
-		return batch, ""
-	}
-
-	path, err := r.writeFailed(failed.Kind{}, lines)
-	for i := range batch {
-		if batch[i].err == nil {
-			batch[i].err = err
+		batch = append(batch, e)
+		if len(lines) >= refusedBytes {
+			break
 		}
 	}
-	return batch, path
+	if len(lines) == 0 {
+		return batch
+	}
+
+	err := r.hub.budget.setAside(path, lines)
+	for i := range batch {
+		batch[i].err = cmp.Or(batch[i].err, err)
+	}
+	return batch
 }
 
 // finishRefused removes the events of a batch from the backlog, or has them repeated. r.mu must be held.
-func (r *Receiver) finishRefused(batch []refusedEvent, path string) {
-	var written, kept []refusedEvent
+func (r *Receiver) finishRefused(batch []failedEvent, path string) {
+	var written, kept []failedEvent
 	for _, e := range batch {
 		switch {
 		case e.err == nil:
-			r.queue.moveToFront(e.Event)
-			r.queue.Lose(1, Refused)
+			r.removeFailed(e.Event, Refused)
 			written = append(written, e)
 		case e.mayDrop && errors.Is(e.err, backlog.ErrNoBeside):
 			r.dropRefused(e.Refusal)
