@@ -156,7 +156,7 @@ func (r *Receiver) finishRefused(batch []failedEvent, path string) {
 	if len(written) > 0 {
 		if withheld, ok := r.hub.refusalLines.May(message, r.serial, time.Now()); ok {
 			r.log.Error(message, "topic", r.name, "receiver", r.label(), "events", len(written), "error", written[0].Cause,
-				"file", path, "batches_not_logged", withheld)
+				"file", path, "suppressed", withheld)
 		}
 	}
 	if len(kept) == 0 {

@@ -207,7 +207,7 @@ func (f *errorCounter) record(r *http.Request, e *api.Error) {
 	const message = "request rejected: limit exceeded"
 	if withheld, ok := f.limiter.May(message, "", time.Now()); ok {
 		f.log.Warn(message, "method", r.Method, "path", r.URL.Path, "peer", r.RemoteAddr,
-			"kind", e.Kind, "reason", e.Message, "unreported_before", withheld)
+			"kind", e.Kind, "reason", e.Message, "suppressed", withheld)
 	}
 }
 

@@ -214,7 +214,7 @@ func (x *refusals) add(f *Service, operation, peer string) {
 	x.counts[slices.Index(categoryNames, categoryOf[operation])].Add(1)
 	const message = "request refused by --ice-allow"
 	if withheld, ok := x.logged.May(message, "", time.Now()); ok {
-		f.log.Warn(message, "operation", operation, "peer", peer, "unreported_before", withheld)
+		f.log.Warn(message, "operation", operation, "peer", peer, "suppressed", withheld)
 	}
 }
 

@@ -48,7 +48,7 @@ func (f *Service) noteMissing(r *server.Request) {
 	f.missing.add(topic, r.Peer())
 	const message = "dropping oneway events for a topic that does not exist"
 	if withheld, ok := f.missing.logged.May(message, struct{}{}, time.Now()); ok {
-		f.log.Warn(message, "topic", topic, "peer", r.Peer(), "unreported_before", withheld)
+		f.log.Warn(message, "topic", topic, "peer", r.Peer(), "suppressed", withheld)
 	}
 }
 

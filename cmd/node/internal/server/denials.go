@@ -48,7 +48,7 @@ func (d *denials) of(protocol string) func(peer string, denial error) {
 		const message = "denied by a grant"
 		if withheld, ok := d.logged.May(message, protocol+" "+denial.Who, time.Now()); ok {
 			d.audit.Warn(message, "from", protocol+" "+peer, "principal", denial.Who, "permission", denial.Action,
-				"on", denial.What, "unreported_before", withheld, "reason", err)
+				"on", denial.What, "suppressed", withheld, "reason", err)
 		}
 	}
 }
