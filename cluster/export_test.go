@@ -74,7 +74,7 @@ func (n *Node) FailJoinsLate() {
 // InterceptProposals passes each cluster.propose call that this node serves to f, with the number of its commands.
 func (n *Node) InterceptProposals(f func(commands int, serve func() ([]byte, error)) ([]byte, error)) {
 	n.Handle("cluster.propose", func(ctx context.Context, from string, body []byte) ([]byte, error) {
-		g, _ := decodeGroup(body)
+		g, _ := decodeConvoy(body)
 		return f(len(g), func() ([]byte, error) { return n.servePropose(ctx, from, body) })
 	})
 }

@@ -16,29 +16,29 @@ const (
 	gatherFrom = 8
 	// maxHold limits how long a command waits for those in flight, which may be slow or stuck.
 	maxHold = 10 * time.Millisecond
-	// maxSkew is how far a command's deadline may be from that of its group. A command whose remaining time is not much
-	// longer than that opens no group.
+	// maxSkew is how far a command's deadline may be from that of its convoy. A command whose remaining time is not much
+	// longer than that opens no convoy.
 	maxSkew = 50 * time.Millisecond
 )
 
-// gatherer combines the concurrent commands of a node's clients into groups. While enough commands are in flight, new
-// ones wait for one of those calls to return, and are then sent together. See "Groups" in DESIGN.md.
+// gatherer combines the concurrent commands of a node's clients into convoys. While enough commands are in flight, new
+// ones wait for one of those calls to return, and are then sent together. See "Convoys" in DESIGN.md.
 type gatherer struct {
-	submit func(ctx context.Context, leader string, g group) ([]fsm.Result, error)
+	submit func(ctx context.Context, leader string, g convoy) ([]fsm.Result, error)
 
 	mu       sync.Mutex
 	inFlight int        // commands that were sent and have no outcome yet
 	open     *gathering // the commands that wait; may be nil
 }
 
-// gathering is a group that is being collected or has been sent. gatherer.mu guards members and callers.
+// gathering is a convoy that is being collected or has been sent. gatherer.mu guards members and callers.
 type gathering struct {
 	leader   string
 	deadline time.Time
-	hold     *time.Timer // sends the group after maxHold
+	hold     *time.Timer // sends the convoy after maxHold
 	members  []*entry
-	callers  int                // the members of a sent group that still wait for it
-	cancel   context.CancelFunc // set when the group is sent
+	callers  int                // the members of a sent convoy that still wait for it
+	cancel   context.CancelFunc // set when the convoy is sent
 
 	done    chan struct{} // closed once results and err are set
 	results []fsm.Result
@@ -50,7 +50,7 @@ func (g *gatherer) send(ctx context.Context, leader string, e *entry) ([]fsm.Res
 	s := g.join(ctx, leader, e)
 	if s == nil {
 		defer g.returned(1)
-		return g.submit(ctx, leader, group{*e})
+		return g.submit(ctx, leader, convoy{*e})
 	}
 	select {
 	case <-s.done:
@@ -58,7 +58,7 @@ func (g *gatherer) send(ctx context.Context, leader string, e *entry) ([]fsm.Res
 		return nil, g.leave(s, e, ctx.Err())
 	}
 	if rpc.CodeOf(s.err) == rpc.CodeInvalid { // the leader has appended nothing, perhaps because of another command
-		return g.submit(ctx, leader, group{*e})
+		return g.submit(ctx, leader, convoy{*e})
 	}
 	if s.err != nil {
 		return nil, s.err
@@ -66,7 +66,7 @@ func (g *gatherer) send(ctx context.Context, leader string, e *entry) ([]fsm.Res
 	return s.results[slices.Index(s.members, e):][:1], nil
 }
 
-// join adds e to the open group and returns that. If it returns nil, e counts as in flight, and the caller sends it.
+// join adds e to the open convoy and returns that. If it returns nil, e counts as in flight, and the caller sends it.
 func (g *gatherer) join(ctx context.Context, leader string, e *entry) *gathering {
 	deadline, _ := ctx.Deadline()
 	g.mu.Lock()
@@ -88,7 +88,7 @@ func (g *gatherer) join(ctx context.Context, leader string, e *entry) *gathering
 		return nil
 	}
 	s.members = append(s.members, e)
-	if len(s.members) == maxGroup {
+	if len(s.members) == maxConvoy {
 		g.sendOpen()
 	}
 	return s
@@ -112,7 +112,7 @@ func (g *gatherer) leave(s *gathering, e *entry, cause error) error {
 	return rpc.Refuse(rpc.CodeUnknown, "%v", cause)
 }
 
-// returned records the end of a call with that many commands. It sends the open group, unless most of the commands
+// returned records the end of a call with that many commands. It sends the open convoy, unless most of the commands
 // in flight belong to other calls.
 func (g *gatherer) returned(commands int) {
 	g.mu.Lock()
@@ -123,12 +123,12 @@ func (g *gatherer) returned(commands int) {
 	}
 }
 
-// sendOpen sends the open group in a new goroutine, so that each caller can stop waiting. The caller holds mu.
+// sendOpen sends the open convoy in a new goroutine, so that each caller can stop waiting. The caller holds mu.
 func (g *gatherer) sendOpen() {
 	s := g.open
 	g.open = nil
 	s.hold.Stop()
-	commands := make(group, len(s.members))
+	commands := make(convoy, len(s.members))
 	for i, e := range s.members {
 		commands[i] = *e
 	}

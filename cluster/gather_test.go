@@ -17,7 +17,7 @@ import (
 // call, rejects any call that has the command "bad", and reports the commands of each call on the channel.
 func busyGatherer() (*gatherer, <-chan []string) {
 	calls := make(chan []string, 100)
-	return &gatherer{inFlight: gatherFrom, submit: func(ctx context.Context, _ string, g group) ([]fsm.Result, error) {
+	return &gatherer{inFlight: gatherFrom, submit: func(ctx context.Context, _ string, g convoy) ([]fsm.Result, error) {
 		var names []string
 		var results []fsm.Result
 		for _, e := range g {
@@ -89,7 +89,7 @@ func TestCommandWithAnotherDeadlineIsSentAlone(t *testing.T) {
 	})
 }
 
-func TestRejectedCommandDoesNotFailItsGroup(t *testing.T) {
+func TestRejectedCommandDoesNotFailItsConvoy(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, _ := busyGatherer()
 		bad, _ := sendInBackground(t, g, "bad", time.Minute)
@@ -100,21 +100,21 @@ func TestRejectedCommandDoesNotFailItsGroup(t *testing.T) {
 	})
 }
 
-func FuzzDecodeGroup(f *testing.F) {
+func FuzzDecodeConvoy(f *testing.F) {
 	data, err := fsm.Command{Request: fsm.RequestID{2}, After: fsm.RequestID{1}, Op: fsm.CreateTopic{Name: "A"}}.Encode()
 	if err != nil {
 		f.Fatal(err)
 	}
 	for size := range 4 {
-		b := slices.Repeat(group{{data: data}}, size).encode()
-		if g, err := decodeGroup(b); len(g) != size || (err == nil) != (size > 0) {
-			f.Fatalf("a group of %d decodes as %d commands: %v", size, len(g), err)
+		b := slices.Repeat(convoy{{data: data}}, size).encode()
+		if g, err := decodeConvoy(b); len(g) != size || (err == nil) != (size > 0) {
+			f.Fatalf("a convoy of %d decodes as %d commands: %v", size, len(g), err)
 		}
 		f.Add(b)
 		f.Add(b[:len(b)-1])
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if g, err := decodeGroup(b); err == nil && !bytes.Equal(g.encode(), b) {
+		if g, err := decodeConvoy(b); err == nil && !bytes.Equal(g.encode(), b) {
 			t.Fatalf("%x encodes as %x", b, g.encode())
 		}
 	})

@@ -133,11 +133,11 @@ func (ri *raftInstance) sendHintsInTerm(ctx context.Context, term uint64) {
 
 // servePropose applies the commands that another node forwarded.
 func (n *Node) servePropose(ctx context.Context, _ string, data []byte) ([]byte, error) {
-	g, err := decodeGroup(data)
+	commands, err := decodeConvoy(data)
 	if err != nil {
 		return nil, rpc.Refuse(rpc.CodeInvalid, "%v", err)
 	}
-	results, err := n.applyAsLeader(ctx, g)
+	results, err := n.applyAsLeader(ctx, commands)
 	if err != nil {
 		return nil, err
 	}
@@ -146,8 +146,8 @@ func (n *Node) servePropose(ctx context.Context, _ string, data []byte) ([]byte,
 
 // applyAsLeader submits commands to this node's Raft and waits for their results. After an error with rpc.CodeUnknown
 // any of them may still take effect. After any other error, none is in the log.
-func (n *Node) applyAsLeader(ctx context.Context, g group) ([]fsm.Result, error) {
-	op := g[0].op // a group of several has only changes of clients
+func (n *Node) applyAsLeader(ctx context.Context, c convoy) ([]fsm.Result, error) {
+	op := c[0].op // a convoy of several has only changes of clients
 	r := n.raft()
 	if r == nil || r.State() != raft.Leader {
 		return nil, rpc.ErrNotLeader
@@ -165,17 +165,17 @@ func (n *Node) applyAsLeader(ctx context.Context, g group) ([]fsm.Result, error)
 	if err := membership.CheckBootstrapped(n.state.View()); err != nil && fromClient(op) {
 		return nil, rpc.Refuse(rpc.CodeNotLeader, "%v", err)
 	}
-	if err := n.health.Space.Admit(g.size()); err != nil {
+	if err := n.health.Space.Admit(c.size()); err != nil {
 		return nil, rpc.Refuse(CodeNoSpace, "node %s: %v", n.ID(), err)
 	}
 	if err := checkQuorumHasSpace(r); err != nil {
 		return nil, err
 	}
-	if err := g.try(n.state.View()); err != nil {
+	if err := c.try(n.state.View()); err != nil {
 		return nil, rpc.Refuse(rpc.CodeInvalid, "refused: it would halt every node: %v", err)
 	}
-	commands := make([][]byte, len(g))
-	for i, e := range g {
+	commands := make([][]byte, len(c))
+	for i, e := range c {
 		commands[i] = e.data
 	}
 	deadline, ok := ctx.Deadline()
@@ -189,7 +189,7 @@ func (n *Node) applyAsLeader(ctx context.Context, g group) ([]fsm.Result, error)
 	if err != nil {
 		return nil, rpc.Refuse(rpc.CodeUnknown, "%v", err)
 	}
-	results := make([]fsm.Result, len(g))
+	results := make([]fsm.Result, len(c))
 	for i, future := range applied {
 		switch response := future.Response().(type) {
 		case fsm.Result:
@@ -202,7 +202,7 @@ func (n *Node) applyAsLeader(ctx context.Context, g group) ([]fsm.Result, error)
 	}
 	// Wait for the followers for only half of the remaining time. An unresponsive follower would otherwise make the
 	// caller time out, and report an unknown outcome for a committed change.
-	last := len(g) - 1
+	last := len(c) - 1
 	if fromClient(op) && !followers.Await(ctx, applied[last].Index(), time.Until(deadline)/2) {
 		at := fmt.Sprintf("at index %d", results[last].Index)
 		if last > 0 {

@@ -81,7 +81,7 @@ func (p *proposal) runSequence(ctx context.Context) (results []fsm.Result, errs 
 	all, err := p.run(ctx)
 	switch {
 	case err != nil && p.repeat:
-		return make([]fsm.Result, len(p.group)), slices.Repeat([]error{publicError(err)}, len(p.group))
+		return make([]fsm.Result, len(p.convoy)), slices.Repeat([]error{publicError(err)}, len(p.convoy))
 	case rpc.CodeOf(err) == rpc.CodeInvalid:
 		return nil, nil
 	case err != nil:
@@ -131,7 +131,7 @@ func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from s
 	if err := n.ensureVersion(ctx, op); err != nil {
 		return fsm.Result{}, err
 	}
-	results, err := n.submit(ctx, n.ID(), p.group)
+	results, err := n.submit(ctx, n.ID(), p.convoy)
 	if err != nil {
 		return fsm.Result{}, publicError(err)
 	}
@@ -142,8 +142,8 @@ func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from s
 type proposal struct {
 	n        *Node
 	commands []fsm.Command
-	group    group // the encoded commands
-	repeat   bool  // the commands may be in some node's log
+	convoy   convoy // the encoded commands
+	repeat   bool   // the commands may be in some node's log
 
 	lastLeader string    // the target of the last attempt
 	lastErr    error     // the error of the last attempt
@@ -157,13 +157,13 @@ type proposal struct {
 func (p *proposal) op() fsm.Op { return p.commands[0].Op }
 
 func (p *proposal) encode() error {
-	p.group = make(group, len(p.commands))
+	p.convoy = make(convoy, len(p.commands))
 	for i, c := range p.commands {
 		data, err := c.EncodeFor(p.n.state.View().Version)
 		if err != nil {
 			return err
 		}
-		p.group[i] = entry{c.Op, data}
+		p.convoy[i] = entry{c.Op, data}
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (p *proposal) withDeadline(ctx context.Context) (context.Context, context.C
 	if given || !forClient || len(p.n.state.View().Servers) < 2 {
 		return rpc.WithTimeout(ctx)
 	}
-	transfer := time.Duration(p.group.size()) * time.Second / slowestLink
+	transfer := time.Duration(p.convoy.size()) * time.Second / slowestLink
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout+DefaultDiskStall+transfer)
 	ctx, expire := context.WithCancelCause(ctx)
 	review := time.AfterFunc(DefaultTimeout-replyMargin-p.n.self.PollTimeout, func() {
@@ -305,10 +305,10 @@ func (p *proposal) route(ctx context.Context, start time.Time) (send func() ([]f
 // sendToLeader makes one attempt, which is cancelled if this node's leader changes.
 func (p *proposal) sendToLeader(ctx context.Context, leader string) ([]fsm.Result, error) {
 	p.lastLeader = leader
-	if len(p.group) == 1 && p.group[0].groupable() {
-		return p.n.gatherer.send(ctx, leader, &p.group[0])
+	if len(p.convoy) == 1 && p.convoy[0].joinsConvoy() {
+		return p.n.gatherer.send(ctx, leader, &p.convoy[0])
 	}
-	return p.n.submit(ctx, leader, p.group)
+	return p.n.submit(ctx, leader, p.convoy)
 }
 
 // sendThroughPeer makes one attempt, which is cancelled if this node finds a leader.
@@ -316,7 +316,7 @@ func (p *proposal) sendThroughPeer(ctx context.Context, peer string) ([]fsm.Resu
 	p.lastLeader = ""
 	ctx, cancel := p.n.leaders.During(ctx, "")
 	defer cancel()
-	return p.n.forward(ctx, peer, "cluster.relay", p.group)
+	return p.n.forward(ctx, peer, "cluster.relay", p.convoy)
 }
 
 // fromClient reports whether op is a change that a client requested, rather than one that a node makes by itself.

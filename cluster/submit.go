@@ -69,22 +69,22 @@ func (n *Node) newProposal(ctx context.Context, from string, ops ...fsm.Op) (*pr
 	return p, p.encode()
 }
 
-// newSequence returns a proposal for as many of the first ops as can form a group, or nil if fewer than two can.
+// newSequence returns a proposal for as many of the first ops as can form a convoy, or nil if fewer than two can.
 func (n *Node) newSequence(ctx context.Context, from string, ops []fsm.Op) *proposal {
 	if len(ops) < 2 || n.checkProposable(ops[0]) != nil {
 		return nil
 	}
-	p, err := n.newProposal(ctx, from, ops[:min(len(ops), maxGroup)]...)
+	p, err := n.newProposal(ctx, from, ops[:min(len(ops), maxConvoy)]...)
 	if err != nil {
 		return nil
 	}
-	end := slices.IndexFunc(p.group, func(e entry) bool {
-		return !e.groupable() || !changesGraphOnly(e.op) || !supports(n.state.View(), e.op)
+	end := slices.IndexFunc(p.convoy, func(e entry) bool {
+		return !e.joinsConvoy() || !changesGraphOnly(e.op) || !supports(n.state.View(), e.op)
 	})
 	if end >= 0 {
-		p.commands, p.group = p.commands[:end], p.group[:end]
+		p.commands, p.convoy = p.commands[:end], p.convoy[:end]
 	}
-	if len(p.group) < 2 {
+	if len(p.convoy) < 2 {
 		return nil
 	}
 	return p
@@ -92,22 +92,22 @@ func (n *Node) newSequence(ctx context.Context, from string, ops []fsm.Op) *prop
 
 // submit makes one attempt to have leader, which may be this node, apply g. The attempt is cancelled if this node's
 // leader changes.
-func (n *Node) submit(ctx context.Context, leader string, g group) ([]fsm.Result, error) {
+func (n *Node) submit(ctx context.Context, leader string, c convoy) ([]fsm.Result, error) {
 	ctx, cancel := n.leaders.During(ctx, leader)
 	defer cancel()
 	if leader == n.ID() {
-		return n.applyAsLeader(ctx, g)
+		return n.applyAsLeader(ctx, c)
 	}
-	results, err := n.forward(ctx, leader, "cluster.propose", g)
+	results, err := n.forward(ctx, leader, "cluster.propose", c)
 	if d := n.health.DetourAfter(err); d != nil {
-		return n.forward(ctx, d.Peer, "cluster.relay", g)
+		return n.forward(ctx, d.Peer, "cluster.relay", c)
 	}
 	return results, err
 }
 
 // forward sends g to another node, and returns one result for each command.
-func (n *Node) forward(ctx context.Context, id, method string, g group) ([]fsm.Result, error) {
-	reply, err := n.rpc.Call(ctx, id, method, g.encode())
+func (n *Node) forward(ctx context.Context, id, method string, c convoy) ([]fsm.Result, error) {
+	reply, err := n.rpc.Call(ctx, id, method, c.encode())
 	if err != nil {
 		return nil, err
 	}
@@ -115,10 +115,10 @@ func (n *Node) forward(ctx context.Context, id, method string, g group) ([]fsm.R
 	switch {
 	case err != nil:
 		return nil, err
-	case len(g) == 1:
+	case len(c) == 1:
 		return []fsm.Result{result}, nil
-	case len(result.Parts) != len(g):
-		return nil, fmt.Errorf("node %s returned %d results for %d commands", id, len(result.Parts), len(g))
+	case len(result.Parts) != len(c):
+		return nil, fmt.Errorf("node %s returned %d results for %d commands", id, len(result.Parts), len(c))
 	}
 	return result.Parts, nil
 }

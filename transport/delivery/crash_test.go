@@ -71,9 +71,9 @@ func startSynced(t *testing.T, g *fakeGroup, c BudgetConfig) syncedRun {
 	return startOn(t, g, c, spool.Dir(c.SpoolDir))
 }
 
-func startOn(t *testing.T, g Cluster, c BudgetConfig, dir spool.FS) syncedRun {
+func startOn(t *testing.T, cluster Cluster, c BudgetConfig, dir spool.FS) syncedRun {
 	o := &pollingOpener{}
-	h := start(t, Config{Cluster: g, Opener: o, Budget: openBudgetOn(t, c, dir)})
+	h := start(t, Config{Cluster: cluster, Opener: o, Budget: openBudgetOn(t, c, dir)})
 	h.Resume()
 	return syncedRun{h, t, o}
 }

@@ -13,12 +13,12 @@ import (
 )
 
 // suggestNames adds "did you mean" suggestions to an error about an unknown topic, cluster or token.
-func suggestNames(group Cluster, p *access.Permissions, err error) error {
+func suggestNames(cluster Cluster, p *access.Permissions, err error) error {
 	var refusal *fsm.Refusal
 	if !errors.As(err, &refusal) {
 		return err
 	}
-	v := group.View().VisibleTo(p)
+	v := cluster.View().VisibleTo(p)
 	var known iter.Seq[string]
 	switch refusal.Kind {
 	case topics.ErrNoLink:
@@ -28,7 +28,7 @@ func suggestNames(group Cluster, p *access.Permissions, err error) error {
 		fallthrough
 	case topics.ErrNoTopic:
 		all := names(v.Graph.All(), func(t *topics.Topic) string { return t.Name })
-		known = routing.NearCandidates(refusal.Name, group.View().Graph.Len(), all,
+		known = routing.NearCandidates(refusal.Name, cluster.View().Graph.Len(), all,
 			func(name string) bool { return v.Graph.Topic(name) != nil })
 	case fsm.ErrNoCluster:
 		known = names(slices.Values(v.Clusters), func(p fsm.Peer) string { return p.Name })

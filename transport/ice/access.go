@@ -147,20 +147,20 @@ func (c *callers) admits(r *server.Request) bool {
 }
 
 // allow returns an error if the access rules forbid r.
-func (f *Service) allow(r *server.Request, s server.Servant) error {
+func (svc *Service) allow(r *server.Request, s server.Servant) error {
 	operation := string(r.Operation)
 	switch s.(type) {
 	case *publisher, *privatePublisher:
 		operation = publishing
 	}
-	return f.allowOperation(r, operation)
+	return svc.allowOperation(r, operation)
 }
 
 // allowSubscriber applies the rules for the operations of an object of this cluster, if a subscriber is named like one.
 // A node would call it with its own address and certificate, and an event can name any operation.
-func (f *Service) allowSubscriber(r *server.Request, subscriber proto.Identity) error {
-	for _, operation := range operationsOf(f.cluster.View(), subscriber) {
-		if err := f.allowOperation(r, operation); err != nil {
+func (svc *Service) allowSubscriber(r *server.Request, subscriber proto.Identity) error {
+	for _, operation := range operationsOf(svc.cluster.View(), subscriber) {
+		if err := svc.allowOperation(r, operation); err != nil {
 			return err
 		}
 	}
@@ -186,12 +186,12 @@ func operationsOf(v *fsm.View, id proto.Identity) []string {
 	return nil
 }
 
-func (f *Service) allowOperation(r *server.Request, operation string) error {
-	c, ruled := f.config.Access.rules[operation]
+func (svc *Service) allowOperation(r *server.Request, operation string) error {
+	c, ruled := svc.config.Access.rules[operation]
 	if !ruled || c.admits(r) {
 		return nil
 	}
-	f.refusals.add(f, operation, r.Peer())
+	svc.refusals.add(svc, operation, r.Peer())
 	text := fmt.Sprintf("%s is not allowed for %s: see this node's --ice-allow", operation, caller(r))
 	return unknownException(text)
 }
@@ -210,19 +210,19 @@ type refusals struct {
 	logged seldom.Lines[string]
 }
 
-func (x *refusals) add(f *Service, operation, peer string) {
+func (x *refusals) add(svc *Service, operation, peer string) {
 	x.counts[slices.Index(categoryNames, categoryOf[operation])].Add(1)
 	const message = "request refused by --ice-allow"
 	if withheld, ok := x.logged.May(message, "", time.Now()); ok {
-		f.log.Warn(message, "operation", operation, "peer", peer, "suppressed", withheld)
+		svc.log.Warn(message, "operation", operation, "peer", peer, "suppressed", withheld)
 	}
 }
 
 // Refused returns the number of requests that Config.Access has rejected, by category of operation.
-func (f *Service) Refused() map[string]uint64 {
+func (svc *Service) Refused() map[string]uint64 {
 	by := map[string]uint64{}
 	for i, word := range categoryNames {
-		by[word] = f.refusals.counts[i].Load()
+		by[word] = svc.refusals.counts[i].Load()
 	}
 	return by
 }

@@ -40,12 +40,12 @@ type hostPort struct {
 }
 
 // addressesIn returns the addresses in v. They are recomputed only when the members or servers change.
-func (f *Service) addressesIn(v *fsm.View) *addresses {
-	if a := f.addresses.Load(); a != nil && a.current(v) {
+func (svc *Service) addressesIn(v *fsm.View) *addresses {
+	if a := svc.addresses.Load(); a != nil && a.current(v) {
 		return a
 	}
-	a := f.compile(v)
-	f.addresses.Store(a)
+	a := svc.compile(v)
+	svc.addresses.Store(a)
 	return a
 }
 
@@ -61,27 +61,27 @@ func first[E any](s []E) *E {
 	return &s[0]
 }
 
-func (f *Service) compile(v *fsm.View) *addresses {
+func (svc *Service) compile(v *fsm.View) *addresses {
 	a := &addresses{
 		members: first(v.Members),
 		servers: first(v.Servers),
 		count:   [2]int{len(v.Members), len(v.Servers)},
-		stream:  streams(f.own),
-		all:     slices.Clone(f.ownEvents),
+		stream:  streams(svc.own),
+		all:     slices.Clone(svc.ownEvents),
 		ofNodes: make(map[hostPort]bool),
 	}
-	a.addOwn(slices.Concat(f.own, f.ownEvents, f.config.Manager.Replicated, f.config.Publish.Replicated))
+	a.addOwn(slices.Concat(svc.own, svc.ownEvents, svc.config.Manager.Replicated, svc.config.Publish.Replicated))
 	nodes := 1
 	for _, m := range v.Members {
-		a.addOwn(f.endpointsOf(v, m.ID))
-		a.addOwn(f.eventEndpointsOf(v, m.ID))
+		a.addOwn(svc.endpointsOf(v, m.ID))
+		a.addOwn(svc.eventEndpointsOf(v, m.ID))
 	}
-	for _, id := range f.ring(v) {
-		endpoints := f.endpointsOf(v, id)
+	for _, id := range svc.ring(v) {
+		endpoints := svc.endpointsOf(v, id)
 		a.voters = append(a.voters, nodeEndpoints{id, streams(endpoints)})
-		if id != f.config.Node && len(endpoints) > 0 && nodes < maxNodes {
+		if id != svc.config.Node && len(endpoints) > 0 && nodes < maxNodes {
 			a.stream = append(a.stream, streams(endpoints)...)
-			a.all = append(a.all, f.eventEndpointsOf(v, id)...)
+			a.all = append(a.all, svc.eventEndpointsOf(v, id)...)
 			nodes++
 		}
 	}
@@ -96,13 +96,13 @@ func (a *addresses) addOwn(endpoints []proto.Endpoint) {
 
 // ring returns this node, whether it is a voter or not, followed by the other voters in cyclic order of their ids. The
 // nodes of a large cluster therefore advertise different subsets.
-func (f *Service) ring(v *fsm.View) []string {
-	ids := []string{f.config.Node}
+func (svc *Service) ring(v *fsm.View) []string {
+	ids := []string{svc.config.Node}
 	var before []string
 	for _, s := range v.Servers {
 		switch {
-		case !s.Voter || s.ID == f.config.Node:
-		case s.ID < f.config.Node:
+		case !s.Voter || s.ID == svc.config.Node:
+		case s.ID < svc.config.Node:
 			before = append(before, s.ID)
 		default:
 			ids = append(ids, s.ID)
@@ -113,27 +113,27 @@ func (f *Service) ring(v *fsm.View) []string {
 
 // endpointsOf returns a node's endpoints. It returns nil if they cannot be parsed, which can happen when that node runs
 // a newer release.
-func (f *Service) endpointsOf(v *fsm.View, id string) []proto.Endpoint {
-	if id == f.config.Node {
-		return f.own
+func (svc *Service) endpointsOf(v *fsm.View, id string) []proto.Endpoint {
+	if id == svc.config.Node {
+		return svc.own
 	}
 	m, _ := v.Member(id)
-	return f.parseRecorded(id, m.Addresses["ice"])
+	return svc.parseRecorded(id, m.Addresses["ice"])
 }
 
 // eventEndpointsOf is like endpointsOf, but for the objects that receive events.
-func (f *Service) eventEndpointsOf(v *fsm.View, id string) []proto.Endpoint {
-	if id == f.config.Node {
-		return f.ownEvents
+func (svc *Service) eventEndpointsOf(v *fsm.View, id string) []proto.Endpoint {
+	if id == svc.config.Node {
+		return svc.ownEvents
 	}
 	m, _ := v.Member(id)
-	return f.parseRecorded(id, EventEndpoints(m))
+	return svc.parseRecorded(id, EventEndpoints(m))
 }
 
-func (f *Service) parseRecorded(id string, list []string) []proto.Endpoint {
+func (svc *Service) parseRecorded(id string, list []string) []proto.Endpoint {
 	endpoints, err := parseEndpoints(list)
 	if err != nil {
-		f.log.Debug("cannot parse another node's endpoints", "node", id, "error", err)
+		svc.log.Debug("cannot parse another node's endpoints", "node", id, "error", err)
 		return nil
 	}
 	return endpoints
@@ -193,29 +193,29 @@ func (a *addresses) allOurs(endpoints []proto.Endpoint) bool {
 }
 
 // callProxy returns a proxy with the cluster's endpoints for an object of the TopicManager adapter.
-func (f *Service) callProxy(v *fsm.View, name string) proto.Proxy {
-	return f.config.Manager.proxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, f.addressesIn(v).stream)
+func (svc *Service) callProxy(v *fsm.View, name string) proto.Proxy {
+	return svc.config.Manager.proxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, svc.addressesIn(v).stream)
 }
 
 // eventProxy returns a proxy with the cluster's endpoints for an object that receives events.
-func (f *Service) eventProxy(v *fsm.View, name string) proto.Proxy {
-	return f.config.Publish.proxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, f.addressesIn(v).all)
+func (svc *Service) eventProxy(v *fsm.View, name string) proto.Proxy {
+	return svc.config.Publish.proxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, svc.addressesIn(v).all)
 }
 
-func (f *Service) topicProxy(v *fsm.View, name string) proto.Proxy {
-	return f.callProxy(v, topicPrefix+name)
+func (svc *Service) topicProxy(v *fsm.View, name string) proto.Proxy {
+	return svc.callProxy(v, topicPrefix+name)
 }
 
-func (f *Service) publisherProxy(v *fsm.View, name string) proto.Proxy {
-	return f.eventProxy(v, name+publishSuffix)
+func (svc *Service) publisherProxy(v *fsm.View, name string) proto.Proxy {
+	return svc.eventProxy(v, name+publishSuffix)
 }
 
-func (f *Service) linkProxy(v *fsm.View, name string) proto.Proxy {
-	return f.eventProxy(v, name+linkSuffix)
+func (svc *Service) linkProxy(v *fsm.View, name string) proto.Proxy {
+	return svc.eventProxy(v, name+linkSuffix)
 }
 
-func (f *Service) privateProxy(v *fsm.View, name string, subscriber topics.Identity) proto.Proxy {
-	return f.eventProxy(v, topicPrefix+name+privateInfix+proto.Identity(subscriber).String())
+func (svc *Service) privateProxy(v *fsm.View, name string, subscriber topics.Identity) proto.Proxy {
+	return svc.eventProxy(v, topicPrefix+name+privateInfix+proto.Identity(subscriber).String())
 }
 
 // marshal encodes a proxy for the replicated state.

@@ -18,13 +18,13 @@ type nodeAddr interface {
 
 // ServeClusterLinks receives the events of other floe clusters until Shutdown. l must have verified each sender's node
 // certificate: a connection's RemoteAddr has the methods ClusterName and NodeID. It closes l.
-func (f *Service) ServeClusterLinks(l net.Listener) error {
-	return f.servers[RoleAll].ServeVerified(l, "link", func(c net.Conn) (string, server.Objects) {
+func (svc *Service) ServeClusterLinks(l net.Listener) error {
+	return svc.servers[RoleAll].ServeVerified(l, "link", func(c net.Conn) (string, server.Objects) {
 		from, verified := c.RemoteAddr().(nodeAddr)
 		if !verified {
-			return "", clusterLinks{service: f}
+			return "", clusterLinks{service: svc}
 		}
-		return from.NodeID(), clusterLinks{f, from.ClusterName()}
+		return from.NodeID(), clusterLinks{svc, from.ClusterName()}
 	})
 }
 
@@ -45,8 +45,8 @@ func (o clusterLinks) Locate(id proto.Identity) server.Servant {
 }
 
 // locateLinkByID finds the link object whose identity is this cluster's id and a topic's id.
-func (f *Service) locateLinkByID(id proto.Identity) server.Servant {
-	v := f.cluster.View()
+func (svc *Service) locateLinkByID(id proto.Identity) server.Servant {
+	v := svc.cluster.View()
 	n, err := strconv.ParseUint(id.Name, 10, 64)
 	if err != nil || id.Category != v.ClusterID {
 		return nil
@@ -55,11 +55,11 @@ func (f *Service) locateLinkByID(id proto.Identity) server.Servant {
 	if !exists {
 		return nil
 	}
-	t := f.hub.Topic(name)
+	t := svc.hub.Topic(name)
 	if t == nil || t.ID() != topics.ID(n) {
 		return nil
 	}
-	return linkServant{linkType.Bind(&linkObject{service: f, topic: t}), name}
+	return linkServant{linkType.Bind(&linkObject{service: svc, topic: t}), name}
 }
 
 // Refresh implements [server.Objects].

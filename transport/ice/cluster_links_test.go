@@ -29,16 +29,16 @@ func (verifiedAddr) ClusterName() string { return "east" }
 func (verifiedAddr) NodeID() string      { return "e1" }
 
 // dialAsCluster connects to f as the node e1 of the cluster east.
-func (f *testService) dialAsCluster(t *testing.T) *peer {
+func (svc *testService) dialAsCluster(t *testing.T) *peer {
 	l := memnet.Listen(t)
 	var serving sync.WaitGroup
 	serving.Go(func() {
-		if err := f.ServeClusterLinks(verifiedListener{l}); err != nil {
+		if err := svc.ServeClusterLinks(verifiedListener{l}); err != nil {
 			t.Error(err)
 		}
 	})
 	t.Cleanup(func() {
-		shutDown(t, f.Service)
+		shutDown(t, svc.Service)
 		serving.Wait()
 	})
 	return (&testService{addr: l.Addr().String()}).dial(t)
@@ -55,8 +55,8 @@ func (c *peer) forwardTo(id proto.Identity) proto.Status {
 	return proto.Status(b[proto.HeaderSize+4])
 }
 
-func (f *testService) clusterLink(topic string) proto.Identity {
-	v := f.group.View()
+func (svc *testService) clusterLink(topic string) proto.Identity {
+	v := svc.group.View()
 	return obj(v.ClusterID, fmt.Sprint(uint64(v.Graph.Topic(topic).ID)))
 }
 

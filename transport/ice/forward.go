@@ -88,11 +88,11 @@ func (l *linkObject) admit(ctx context.Context, r *server.Request, fromFloe bool
 
 // withDrainAdvice adds the remedy to a refusal that this node's disk has caused. The sender's status shows the text,
 // and truncates a long one, so the remedy comes first.
-func (f *Service) withDrainAdvice(refusal error) error {
+func (svc *Service) withDrainAdvice(refusal error) error {
 	if !diskfault.Is(refusal) {
 		return refusal
 	}
-	return fmt.Errorf("a node has a bad disk (if another has room, run `floe drain %s` in that cluster): %w", f.config.Node, refusal)
+	return fmt.Errorf("a node has a bad disk (if another has room, run `floe drain %s` in that cluster): %w", svc.config.Node, refusal)
 }
 
 // eventRun holds consecutive events of a forward request, which are delivered together.
@@ -189,6 +189,6 @@ func (l *linkObject) isNew(numbers proto.Context) bool {
 
 // memberOf reports whether this node is a member of the cluster with that id. A node of another cluster may have taken
 // over a member's address, and have a topic of the same name.
-func (f *Service) memberOf(clusterID string) bool {
-	return f.cluster.View().ClusterID == clusterID && (f.config.Removed == nil || !f.config.Removed())
+func (svc *Service) memberOf(clusterID string) bool {
+	return svc.cluster.View().ClusterID == clusterID && (svc.config.Removed == nil || !svc.config.Removed())
 }

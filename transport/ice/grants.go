@@ -74,39 +74,39 @@ func ownedBy(v *fsm.View, d *auth.Decision, s topics.Subscription) topics.Subscr
 }
 
 // renew moves an existing subscription to the certificate with which its owner subscribes again.
-func (f *Service) renew(ctx context.Context, r *server.Request, op fsm.Subscribe) error {
+func (svc *Service) renew(ctx context.Context, r *server.Request, op fsm.Subscribe) error {
 	again := op.Subscription
-	s := f.cluster.View().Graph.FindSubscription(op.Topic, again.Identity)
+	s := svc.cluster.View().Graph.FindSubscription(op.Topic, again.Identity)
 	if s == nil || len(again.Credentials) == 0 || reflect.DeepEqual(s.Credentials, again.Credentials) {
 		return nil
 	}
-	_, err := f.cluster.Propose(ctx, fsm.Resubscribe(op), "ice "+caller(r))
+	_, err := svc.cluster.Propose(ctx, fsm.Resubscribe(op), "ice "+caller(r))
 	return err
 }
 
 // authorize implements server.Config.Allow: both the node's rules and the cluster's grants must permit r.
-func (f *Service) authorize(r *server.Request, s server.Servant) error {
-	if f.config.Access.rules != nil {
-		if err := f.allow(r, s); err != nil {
+func (svc *Service) authorize(r *server.Request, s server.Servant) error {
+	if svc.config.Access.rules != nil {
+		if err := svc.allow(r, s); err != nil {
 			return err
 		}
 	}
 	if p, ok := s.(*publisher); ok { // it runs inline, on the connection's goroutine
-		return f.denied(r, r.Access().CheckPublish(p.name))
+		return svc.denied(r, r.Access().CheckPublish(p.name))
 	}
 	decide := func() error {
 		d := r.Access().Current()
 		return cmp.Or(d.Err, checkGrant(d.Permissions, r, s))
 	}
 	if s.Inline(r) { // events and local reads must not block the connection
-		return f.denied(r, decide())
+		return svc.denied(r, decide())
 	}
-	return f.confirm(r, decide)
+	return svc.confirm(r, decide)
 }
 
 // confirm returns the exception for a denial of decide that still holds after the node has caught up.
-func (f *Service) confirm(r *server.Request, decide func() error) error {
-	return f.denied(r, auth.Confirm(context.Background(), f.catchUp(r), decide)) // catching up has its own time limit
+func (svc *Service) confirm(r *server.Request, decide func() error) error {
+	return svc.denied(r, auth.Confirm(context.Background(), svc.catchUp(r), decide)) // catching up has its own time limit
 }
 
 // checkGrant returns an *access.Denial unless p lets r's client call a servant other than a publisher.
@@ -146,17 +146,17 @@ func topicOf(s server.Servant) (name string, ok bool) {
 }
 
 // check returns the exception for r's client unless it may perform the action on the topic.
-func (f *Service) check(r *server.Request, a access.Action, topic string) error {
-	return f.confirm(r, func() error { return permissions(r).Check(a, topic) })
+func (svc *Service) check(r *server.Request, a access.Action, topic string) error {
+	return svc.confirm(r, func() error { return permissions(r).Check(a, topic) })
 }
 
 // denied reports a denial and converts it to an exception. It returns nil for nil.
-func (f *Service) denied(r *server.Request, denial error) error {
+func (svc *Service) denied(r *server.Request, denial error) error {
 	if denial == nil {
 		return nil
 	}
-	if f.config.Denied != nil {
-		f.config.Denied(r.Peer(), denial)
+	if svc.config.Denied != nil {
+		svc.config.Denied(r.Peer(), denial)
 	}
 	return unknownException(denial.Error())
 }

@@ -80,11 +80,11 @@ func startService(t testing.TB, g *fakeGroup, change func(*Config)) *testService
 	return &testService{Service: f, group: g, hub: hub, addr: l.Addr().String(), udp: udp}
 }
 
-func shutDown(t testing.TB, f *Service) {
+func shutDown(t testing.TB, svc *Service) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	if err := f.Shutdown(ctx); err != nil {
+	if err := svc.Shutdown(ctx); err != nil {
 		t.Errorf("Shutdown: %v", err)
 	}
 }
@@ -96,9 +96,9 @@ type peer struct {
 	last int32
 }
 
-func (f *testService) dial(t testing.TB) *peer {
+func (svc *testService) dial(t testing.TB) *peer {
 	t.Helper()
-	conn := memnet.Dial(t, f.addr)
+	conn := memnet.Dial(t, svc.addr)
 	c := &peer{t: t, conn: conn}
 	if b, err := c.message(); err != nil || proto.MessageType(b[8]) != proto.MessageValidateConnection {
 		t.Fatalf("first message: % x, %v", b, err)

@@ -11,8 +11,8 @@ import (
 )
 
 // managerProxy returns the topic manager's proxy string for icestormadmin.
-func (f *testService) managerProxy() string {
-	return "IceStorm/TopicManager:" + f.own[0].String()
+func (svc *testService) managerProxy() string {
+	return "IceStorm/TopicManager:" + svc.own[0].String()
 }
 
 func TestAdminBuildsTopicGraphFromIceManual(t *testing.T) {

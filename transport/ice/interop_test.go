@@ -39,7 +39,7 @@ func startWithDelivery(t testing.TB, g *fakeGroup, change func(*Config)) *testSe
 	})
 }
 
-func (f *testService) service() peers.Service { return peers.Service{Manager: f.managerProxy()} }
+func (svc *testService) service() peers.Service { return peers.Service{Manager: svc.managerProxy()} }
 
 func TestManualExampleWithRealPeers(t *testing.T) {
 	f := startWithDelivery(t, newGroup(t, "IceStorm"), nil)

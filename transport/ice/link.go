@@ -71,30 +71,30 @@ func missingTarget(target *proto.Proxy, status proto.Status) error {
 
 // FindTopic looks up the target of a new link, and reports whether it is a topic of this cluster. If there is no such
 // topic, it returns the exception for the client.
-func (f *Service) FindTopic(ctx context.Context, target *proto.Proxy) (local bool, err error) {
-	v := f.cluster.View()
-	if f.ours(v, target) {
-		return true, f.checkLocal(ctx, target)
+func (svc *Service) FindTopic(ctx context.Context, target *proto.Proxy) (local bool, err error) {
+	v := svc.cluster.View()
+	if svc.ours(v, target) {
+		return true, svc.checkLocal(ctx, target)
 	}
-	link, err := f.fetchLinkProxy(ctx, target)
+	link, err := svc.fetchLinkProxy(ctx, target)
 	if err != nil {
 		return false, err
 	}
 	// The target may be this cluster under a host name or address that it does not advertise.
 	name, isLink := strings.CutSuffix(link.Identity.Name, linkSuffix)
-	back := isLink && link.Identity.Category == v.Graph.Instance() && f.issued(ctx, &link)
+	back := isLink && link.Identity.Category == v.Graph.Instance() && svc.issued(ctx, &link)
 	return back && target.Identity.Name == topicPrefix+name && target.Identity.Category == v.Graph.Instance(), nil
 }
 
 // LeadsTo reports whether target, a topic of another server, is the topic to of another cluster: only that cluster has a
 // link object that is named by its ids. It fails if it cannot tell. direct selects the endpoints that a link would call.
-func (f *Service) LeadsTo(ctx context.Context, target *proto.Proxy, to topics.Remote,
+func (svc *Service) LeadsTo(ctx context.Context, target *proto.Proxy, to topics.Remote,
 	direct func(context.Context, *proto.Proxy) (*proto.Proxy, error)) (same bool, err error) {
 	target, err = direct(ctx, target)
 	if err != nil {
 		return false, err
 	}
-	link, err := f.fetchLinkProxy(ctx, target)
+	link, err := svc.fetchLinkProxy(ctx, target)
 	if err != nil {
 		return false, err
 	}
@@ -104,7 +104,7 @@ func (f *Service) LeadsTo(ctx context.Context, target *proto.Proxy, to topics.Re
 	if err != nil {
 		return false, err
 	}
-	_, err = call(ctx, f.config.Caller, byID, "ice_ping", proto.ModeIdempotent, nil)
+	_, err = call(ctx, svc.config.Caller, byID, "ice_ping", proto.ModeIdempotent, nil)
 	if errors.As(err, new(*proto.NotExistError)) {
 		return false, nil
 	}
@@ -113,51 +113,51 @@ func (f *Service) LeadsTo(ctx context.Context, target *proto.Proxy, to topics.Re
 
 // issued reports whether a proxy that a server has just returned comes from this cluster. One shared endpoint is no
 // proof, because two hosts can have the same private address.
-func (f *Service) issued(ctx context.Context, p *proto.Proxy) bool {
-	known := f.addressesIn(f.cluster.View())
+func (svc *Service) issued(ctx context.Context, p *proto.Proxy) bool {
+	known := svc.addressesIn(svc.cluster.View())
 	if !known.ours(p.Endpoints) {
-		return f.ownAdapter(p.AdapterID)
+		return svc.ownAdapter(p.AdapterID)
 	}
 	if known.allOurs(p.Endpoints) {
 		return true
 	}
-	return f.addressesIn(f.fresh(ctx)).allOurs(p.Endpoints) // the proxy may name a member that has just joined
+	return svc.addressesIn(svc.fresh(ctx)).allOurs(p.Endpoints) // the proxy may name a member that has just joined
 }
 
 // ours reports whether p refers to an object of this cluster. It decides by the endpoints, by the adapter id or, if p
 // has neither, by whether the topic exists here.
-func (f *Service) ours(v *fsm.View, p *proto.Proxy) bool {
+func (svc *Service) ours(v *fsm.View, p *proto.Proxy) bool {
 	if p.Identity.Category != v.Graph.Instance() {
 		return false
 	}
 	if len(p.Endpoints) > 0 {
-		return f.addressesIn(v).ours(p.Endpoints)
+		return svc.addressesIn(v).ours(p.Endpoints)
 	}
 	if p.AdapterID != "" {
-		return f.ownAdapter(p.AdapterID)
+		return svc.ownAdapter(p.AdapterID)
 	}
 	name, ok := strings.CutPrefix(p.Identity.Name, topicPrefix)
 	return ok && v.Graph.ID(name) != 0
 }
 
 // checkLocal returns the error that getLinkProxy on a local object would return.
-func (f *Service) checkLocal(ctx context.Context, target *proto.Proxy) error {
-	s := f.locateFresh(ctx, target.Identity)
+func (svc *Service) checkLocal(ctx context.Context, target *proto.Proxy) error {
+	s := svc.locateFresh(ctx, target.Identity)
 	name, named := strings.CutPrefix(target.Identity.Name, topicPrefix)
 	switch {
 	case s == nil:
 		return missingTarget(target, proto.StatusObjectNotExist)
 	case target.Facet != "":
 		return missingTarget(target, proto.StatusFacetNotExist)
-	case !named || f.cluster.View().Graph.ID(name) == 0:
+	case !named || svc.cluster.View().Graph.ID(name) == 0:
 		return missingTarget(target, proto.StatusOperationNotExist)
 	}
 	return nil
 }
 
 // fetchLinkProxy calls getLinkProxy on a topic of another server.
-func (f *Service) fetchLinkProxy(ctx context.Context, target *proto.Proxy) (proto.Proxy, error) {
-	result, err := call(ctx, f.config.Caller, target, getLinkProxy, proto.ModeIdempotent, nil)
+func (svc *Service) fetchLinkProxy(ctx context.Context, target *proto.Proxy) (proto.Proxy, error) {
+	result, err := call(ctx, svc.config.Caller, target, getLinkProxy, proto.ModeIdempotent, nil)
 	if err != nil {
 		return proto.Proxy{}, nestedError(err)
 	}

@@ -32,39 +32,39 @@ var locatorType = &server.Interface[*Service]{
 }
 
 // findAdapterByID returns the adapter's endpoints in a proxy with a dummy identity, as IceGrid does.
-func (f *Service) findAdapterByID(_ context.Context, c *server.Call) error {
+func (svc *Service) findAdapterByID(_ context.Context, c *server.Call) error {
 	id, err := oneString(c)
 	if err != nil {
 		return err
 	}
-	if !f.ownAdapter(id) {
+	if !svc.ownAdapter(id) {
 		return &proto.UserException{TypeID: typeAdapterNotFound}
 	}
-	p := proto.NewProxy(proto.Identity{Name: "dummy"}, f.liveEndpoints(f.endpointsOf)...)
+	p := proto.NewProxy(proto.Identity{Name: "dummy"}, svc.liveEndpoints(svc.endpointsOf)...)
 	switch id {
-	case f.config.Adapter.ID, f.config.Manager.Registration.ID:
-		p.Endpoints = f.own
-	case f.config.Publish.Registration.ID:
-		p.Endpoints = f.ownEvents
-	case f.config.Publish.Registration.ReplicaGroup:
-		p.Endpoints = f.liveEndpoints(f.eventEndpointsOf)
+	case svc.config.Adapter.ID, svc.config.Manager.Registration.ID:
+		p.Endpoints = svc.own
+	case svc.config.Publish.Registration.ID:
+		p.Endpoints = svc.ownEvents
+	case svc.config.Publish.Registration.ReplicaGroup:
+		p.Endpoints = svc.liveEndpoints(svc.eventEndpointsOf)
 	}
 	return returnProxy(c, p)
 }
 
 // ownAdapter reports whether an adapter id refers to this cluster or this node.
-func (f *Service) ownAdapter(id string) bool {
-	return id == clusterAdapter || f.config.Adapter.hasID(id) ||
-		f.config.Manager.Registration.hasID(id) || f.config.Publish.Registration.hasID(id)
+func (svc *Service) ownAdapter(id string) bool {
+	return id == clusterAdapter || svc.config.Adapter.hasID(id) ||
+		svc.config.Manager.Registration.hasID(id) || svc.config.Publish.Registration.hasID(id)
 }
 
 // liveEndpoints returns the endpoints of the reachable voters, starting with this node.
-func (f *Service) liveEndpoints(of func(*fsm.View, string) []proto.Endpoint) []proto.Endpoint {
-	v := f.cluster.View()
+func (svc *Service) liveEndpoints(of func(*fsm.View, string) []proto.Endpoint) []proto.Endpoint {
+	v := svc.cluster.View()
 	var out []proto.Endpoint
 	nodes := 0
-	for _, n := range f.addressesIn(v).voters {
-		if nodes < maxNodes && len(n.endpoints) > 0 && f.live(n.id) {
+	for _, n := range svc.addressesIn(v).voters {
+		if nodes < maxNodes && len(n.endpoints) > 0 && svc.live(n.id) {
 			out = append(out, of(v, n.id)...)
 			nodes++
 		}
@@ -72,31 +72,31 @@ func (f *Service) liveEndpoints(of func(*fsm.View, string) []proto.Endpoint) []p
 	return out
 }
 
-func (f *Service) findObjectByID(ctx context.Context, c *server.Call) error {
+func (svc *Service) findObjectByID(ctx context.Context, c *server.Call) error {
 	id := c.In.Identity()
 	if err := c.In.Finish(); err != nil {
 		return err
 	}
-	s := f.locateFresh(ctx, id)
+	s := svc.locateFresh(ctx, id)
 	topic, ofTopic := topicOf(s)
 	if s == nil || ofTopic && !permissions(c.Request).Allows(access.See, topic) {
 		return &proto.UserException{TypeID: typeObjectNotFound}
 	}
-	return returnProxy(c, proto.NewProxy(id, f.endpointsFor(id, s)...))
+	return returnProxy(c, proto.NewProxy(id, svc.endpointsFor(id, s)...))
 }
 
 // endpointsFor returns an object's endpoints. UDP endpoints are included only if the object receives events.
-func (f *Service) endpointsFor(id proto.Identity, s server.Servant) []proto.Endpoint {
+func (svc *Service) endpointsFor(id proto.Identity, s server.Servant) []proto.Endpoint {
 	switch {
 	case roleOf(s) == RolePublish:
-		return f.liveEndpoints(f.eventEndpointsOf)
+		return svc.liveEndpoints(svc.eventEndpointsOf)
 	case strings.HasPrefix(id.Name, "node"):
-		return streams(f.own)
+		return streams(svc.own)
 	}
-	return streams(f.liveEndpoints(f.endpointsOf))
+	return streams(svc.liveEndpoints(svc.endpointsOf))
 }
 
 // getRegistry returns a null proxy, because servers cannot register at this locator.
-func (f *Service) getRegistry(_ context.Context, c *server.Call) error {
+func (svc *Service) getRegistry(_ context.Context, c *server.Call) error {
 	return returnProxy(c, proto.Proxy{})
 }

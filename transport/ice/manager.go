@@ -26,63 +26,63 @@ var managerType = &server.Interface[*Service]{
 	},
 }
 
-func (f *Service) create(ctx context.Context, c *server.Call) error {
+func (svc *Service) create(ctx context.Context, c *server.Call) error {
 	name, err := oneString(c)
 	if err != nil {
 		return err
 	}
 	// Many programs call create first, and retrieve after TopicExists. That must work without the permission to create.
-	if p := permissions(c.Request); !p.Allows(access.Manage, name) && p.Allows(access.See, name) && f.exists(ctx, name) {
+	if p := permissions(c.Request); !p.Allows(access.Manage, name) && p.Allows(access.See, name) && svc.exists(ctx, name) {
 		return proto.TopicExists(name)
 	}
-	if _, err := f.propose(ctx, c.Request, fsm.CreateTopic{Name: name}); err != nil {
+	if _, err := svc.propose(ctx, c.Request, fsm.CreateTopic{Name: name}); err != nil {
 		return err
 	}
-	return f.returnTopic(c, name)
+	return svc.returnTopic(c, name)
 }
 
-func (f *Service) createOrRetrieve(ctx context.Context, c *server.Call) error {
+func (svc *Service) createOrRetrieve(ctx context.Context, c *server.Call) error {
 	name, err := oneString(c)
 	if err != nil {
 		return err
 	}
-	if err := f.check(c.Request, access.See, name); err != nil {
+	if err := svc.check(c.Request, access.See, name); err != nil {
 		return err
 	}
-	if f.cluster.View().Graph.ID(name) == 0 {
-		_, err = f.change(ctx, c.Request, fsm.CreateTopic{Name: name})
+	if svc.cluster.View().Graph.ID(name) == 0 {
+		_, err = svc.change(ctx, c.Request, fsm.CreateTopic{Name: name})
 	}
 	if err != nil && !errors.Is(err, topics.ErrExists) {
 		return wireError(c.Request, err)
 	}
-	return f.returnTopic(c, name)
+	return svc.returnTopic(c, name)
 }
 
-func (f *Service) retrieve(ctx context.Context, c *server.Call) error {
+func (svc *Service) retrieve(ctx context.Context, c *server.Call) error {
 	name, err := oneString(c)
 	if err != nil {
 		return err
 	}
-	if err := f.check(c.Request, access.See, name); err != nil {
+	if err := svc.check(c.Request, access.See, name); err != nil {
 		return err
 	}
-	if !f.exists(ctx, name) {
-		c.Request.FailOver(f.cluster.Impaired())
+	if !svc.exists(ctx, name) {
+		c.Request.FailOver(svc.cluster.Impaired())
 		return proto.NoSuchTopic(name)
 	}
-	return f.returnTopic(c, name)
+	return svc.returnTopic(c, name)
 }
 
 // exists reports whether a topic exists. It asks the leader before it says no.
-func (f *Service) exists(ctx context.Context, name string) bool {
-	if f.config.AwaitQuorum != nil && f.cluster.View().Graph.ID(name) == 0 {
-		f.config.AwaitQuorum(ctx)
+func (svc *Service) exists(ctx context.Context, name string) bool {
+	if svc.config.AwaitQuorum != nil && svc.cluster.View().Graph.ID(name) == 0 {
+		svc.config.AwaitQuorum(ctx)
 	}
-	return f.cluster.View().Graph.ID(name) != 0 || f.fresh(ctx).Graph.ID(name) != 0
+	return svc.cluster.View().Graph.ID(name) != 0 || svc.fresh(ctx).Graph.ID(name) != 0
 }
 
-func (f *Service) returnTopic(c *server.Call, name string) error {
-	return returnProxy(c, f.topicProxy(f.cluster.View(), name))
+func (svc *Service) returnTopic(c *server.Call, name string) error {
+	return returnProxy(c, svc.topicProxy(svc.cluster.View(), name))
 }
 
 // resultOverhead is the size of a reply without its results: header, id, status and encapsulation header.
@@ -91,21 +91,21 @@ const resultOverhead = proto.HeaderSize + 4 + 1 + 6
 // retrieveAll returns all topics with their proxies. Clients accept 1 MiB by default, so the proxies carry only as many
 // endpoints as fit in that size. If even one endpoint per proxy is too much, the reply may grow to the configured
 // maximum message size.
-func (f *Service) retrieveAll(_ context.Context, c *server.Call) error {
+func (svc *Service) retrieveAll(_ context.Context, c *server.Call) error {
 	if err := c.In.Finish(); err != nil {
 		return err
 	}
-	v := f.cluster.View()
-	p := forClient(c.Request, f.topicProxy(v, ""))
+	v := svc.cluster.View()
+	p := forClient(c.Request, svc.topicProxy(v, ""))
 	v = v.VisibleTo(permissions(c.Request))
 	endpoints, overhead := p.Endpoints, resultOverhead+v.Graph.Len()*len(p.AdapterID)
-	n := maxEndpoints(v, endpoints, min(f.sizeMax, proto.DefaultMaxSize)-overhead, c.In.Encoding())
+	n := maxEndpoints(v, endpoints, min(svc.sizeMax, proto.DefaultMaxSize)-overhead, c.In.Encoding())
 	if n < 0 {
-		n = min(1, maxEndpoints(v, endpoints, f.sizeMax-overhead, c.In.Encoding()))
+		n = min(1, maxEndpoints(v, endpoints, svc.sizeMax-overhead, c.In.Encoding()))
 	}
 	if n < 0 {
 		return fmt.Errorf("retrieveAll: %d topics do not fit in a message of %d bytes; "+
-			"retrieve them by name, or list them with: floe topics", v.Graph.Len(), f.sizeMax)
+			"retrieve them by name, or list them with: floe topics", v.Graph.Len(), svc.sizeMax)
 	}
 	p.Endpoints = endpoints[:n]
 	c.Out = appendTopics(c.Out, v, p, c.In.Encoding())
@@ -156,7 +156,7 @@ func appendTopics(dst []byte, v *fsm.View, p proto.Proxy, encoding proto.Version
 }
 
 // getSliceChecksums returns none, as IceStorm 3.7 does.
-func (f *Service) getSliceChecksums(_ context.Context, c *server.Call) error {
+func (svc *Service) getSliceChecksums(_ context.Context, c *server.Call) error {
 	c.Out = proto.AppendStringDict(c.Out, nil)
 	return c.In.Finish()
 }
@@ -182,6 +182,6 @@ var finderType = &server.Interface[*Service]{
 	},
 }
 
-func (f *Service) getTopicManager(_ context.Context, c *server.Call) error {
-	return returnProxy(c, f.callProxy(f.cluster.View(), managerName))
+func (svc *Service) getTopicManager(_ context.Context, c *server.Call) error {
+	return returnProxy(c, svc.callProxy(svc.cluster.View(), managerName))
 }

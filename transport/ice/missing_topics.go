@@ -38,17 +38,17 @@ type missingTopic struct {
 }
 
 // noteMissing implements the server's Config.Missing.
-func (f *Service) noteMissing(r *server.Request) {
+func (svc *Service) noteMissing(r *server.Request) {
 	topic, isEvent := strings.CutSuffix(r.Identity.Name, publishSuffix)
-	if !isEvent || r.Identity.Category != f.cluster.View().Graph.Instance() {
+	if !isEvent || r.Identity.Category != svc.cluster.View().Graph.Instance() {
 		return
 	}
 
 	topic = topic[:min(len(topic), maxMissingName)]
-	f.missing.add(topic, r.Peer())
+	svc.missing.add(topic, r.Peer())
 	const message = "dropping oneway events for a topic that does not exist"
-	if withheld, ok := f.missing.logged.May(message, struct{}{}, time.Now()); ok {
-		f.log.Warn(message, "topic", topic, "peer", r.Peer(), "suppressed", withheld)
+	if withheld, ok := svc.missing.logged.May(message, struct{}{}, time.Now()); ok {
+		svc.log.Warn(message, "topic", topic, "peer", r.Peer(), "suppressed", withheld)
 	}
 }
 
@@ -73,11 +73,11 @@ func (m *missingTopics) add(topic, peer string) {
 }
 
 // WithoutTopic returns the number of oneway events that were dropped because their topic did not exist.
-func (f *Service) WithoutTopic() uint64 { return f.missing.events.Load() }
+func (svc *Service) WithoutTopic() uint64 { return svc.missing.events.Load() }
 
 // Findings names the topics for which that has happened recently.
-func (f *Service) Findings() (found finding.List) {
-	m := &f.missing
+func (svc *Service) Findings() (found finding.List) {
+	m := &svc.missing
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.recent, func(_ string, t missingTopic) bool { return time.Since(t.at) >= missingShown })
@@ -86,7 +86,7 @@ func (f *Service) Findings() (found finding.List) {
 		t := m.recent[name]
 		text := fmt.Sprintf("oneway Ice events were dropped because topic %q did not exist (%d, most recently at %s from %s)",
 			name, t.events, t.at.UTC().Format(time.RFC3339), t.peer)
-		if f.cluster.View().Graph.ID(name) == 0 {
+		if svc.cluster.View().Graph.ID(name) == 0 {
 			text += "; create the topic, or stop that publisher"
 		}
 		found = append(found, finding.Finding{Code: finding.Discarded, Topic: name, Text: text})

@@ -26,45 +26,45 @@ var (
 )
 
 // Locate returns the servant for id, or nil if there is no such object.
-func (f *Service) Locate(id proto.Identity) server.Servant {
+func (svc *Service) Locate(id proto.Identity) server.Servant {
 	switch id {
 	case finderID:
-		return f.finder
+		return svc.finder
 	case locatorID:
-		return f.locator
+		return svc.locator
 	}
-	v := f.cluster.View()
+	v := svc.cluster.View()
 	if id.Category != v.Graph.Instance() {
-		return f.locateLinkByID(id)
+		return svc.locateLinkByID(id)
 	}
 	if id.Name == managerName {
-		return f.manager
+		return svc.manager
 	}
 	if strings.HasPrefix(id.Name, topicPrefix) {
-		if s := f.locateTopic(v, id.Name[len(topicPrefix):]); s != nil {
+		if s := svc.locateTopic(v, id.Name[len(topicPrefix):]); s != nil {
 			return s
 		}
 	}
 	if name, ok := strings.CutSuffix(id.Name, publishSuffix); ok {
-		return f.locatePublisher(name)
+		return svc.locatePublisher(name)
 	}
 	if name, ok := strings.CutSuffix(id.Name, linkSuffix); ok {
-		return f.locateLink(name)
+		return svc.locateLink(name)
 	}
-	return f.locateNode(v, id.Name)
+	return svc.locateNode(v, id.Name)
 }
 
 // locateTopic finds a topic, or the private publisher of a subscriber.
-func (f *Service) locateTopic(v *fsm.View, rest string) server.Servant {
+func (svc *Service) locateTopic(v *fsm.View, rest string) server.Servant {
 	if id := v.Graph.ID(rest); id != 0 {
-		return topicServant{f.topicType.Bind(&topic{service: f, view: v, ID: id, Name: rest}), rest}
+		return topicServant{svc.topicType.Bind(&topic{service: svc, view: v, ID: id, Name: rest}), rest}
 	}
 	t, subscriber := splitPrivate(v.Graph, rest)
 	if t == nil {
 		return nil
 	}
-	if to := f.hub.Topic(t.Name); to != nil {
-		return &privatePublisher{service: f, topic: to, name: t.Name, subscriber: subscriber}
+	if to := svc.hub.Topic(t.Name); to != nil {
+		return &privatePublisher{service: svc, topic: to, name: t.Name, subscriber: subscriber}
 	}
 	return nil
 }
@@ -86,42 +86,42 @@ func splitPrivate(g *topics.Graph, rest string) (*topics.Topic, topics.Identity)
 	}
 }
 
-func (f *Service) locatePublisher(name string) server.Servant {
-	if t := f.hub.Topic(name); t != nil {
-		return &publisher{service: f, topic: t, name: name}
+func (svc *Service) locatePublisher(name string) server.Servant {
+	if t := svc.hub.Topic(name); t != nil {
+		return &publisher{service: svc, topic: t, name: name}
 	}
 	return nil
 }
 
-func (f *Service) locateLink(name string) server.Servant {
-	if t := f.hub.Topic(name); t != nil {
-		return linkServant{linkType.Bind(&linkObject{service: f, topic: t}), name}
+func (svc *Service) locateLink(name string) server.Servant {
+	if t := svc.hub.Topic(name); t != nil {
+		return linkServant{linkType.Bind(&linkObject{service: svc, topic: t}), name}
 	}
 	return nil
 }
 
 // Refresh catches up with the leader before a client is told that a topic's object does not exist, because the topic
 // may just have been created through another node.
-func (f *Service) Refresh(ctx context.Context, id proto.Identity) bool {
-	v := f.cluster.View()
+func (svc *Service) Refresh(ctx context.Context, id proto.Identity) bool {
+	v := svc.cluster.View()
 	byName := id.Category == v.Graph.Instance() && isTopicObject(id.Name)
 	byID := id.Category == v.ClusterID && v.ClusterID != ""
 	if !byName && !byID {
 		return false
 	}
-	f.fresh(ctx)
+	svc.fresh(ctx)
 	return true
 }
 
 // locateFresh is like Locate, but refreshes and tries again if the object is missing.
-func (f *Service) locateFresh(ctx context.Context, id proto.Identity) server.Servant {
-	if s := f.Locate(id); s != nil {
+func (svc *Service) locateFresh(ctx context.Context, id proto.Identity) server.Servant {
+	if s := svc.Locate(id); s != nil {
 		return s
 	}
-	if refreshed := f.Refresh(ctx, id); !refreshed {
+	if refreshed := svc.Refresh(ctx, id); !refreshed {
 		return nil
 	}
-	return f.Locate(id)
+	return svc.Locate(id)
 }
 
 func isTopicObject(name string) bool {

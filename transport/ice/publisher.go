@@ -107,9 +107,9 @@ func checkAccepted(r *server.Request) error {
 
 // appendAccepted appends the reply to an accepted event. As in IceStorm, an unsupported encoding gets an error reply
 // even though the event is delivered.
-func (f *Service) appendAccepted(ctx context.Context, dst []byte, r *server.Request) []byte {
+func (svc *Service) appendAccepted(ctx context.Context, dst []byte, r *server.Request) []byte {
 	if err := checkAccepted(r); err != nil {
-		f.redirectPublisher(ctx, r, err)
+		svc.redirectPublisher(ctx, r, err)
 		return server.AppendError(dst, r, err)
 	}
 	if r.Oneway() {

@@ -37,25 +37,25 @@ func (a *Adapter) hasID(id string) bool { return id != "" && (id == a.ID || id =
 
 // Register keeps an adapter's endpoints registered at its locator until
 // Shutdown withdraws them. It ignores an adapter without an ID.
-func (f *Service) Register(a Adapter, endpoints []proto.Endpoint) {
+func (svc *Service) Register(a Adapter, endpoints []proto.Endpoint) {
 	if a.ID == "" {
 		return
 	}
 	r := &registration{
-		adapter: a, registry: Registry{f.config.Caller, a.Locator}, log: f.log.With("adapter", a.ID),
+		adapter: a, registry: Registry{svc.config.Caller, a.Locator}, log: svc.log.With("adapter", a.ID),
 		proxy: proto.NewProxy(proto.Identity{Name: "dummy"}, endpoints...),
 	}
-	f.registering.Add(1)
-	f.background.Go(func() {
-		r.renew(f.running)
-		f.registering.Done()
-		r.keep(f.running)
+	svc.registering.Add(1)
+	svc.background.Go(func() {
+		r.renew(svc.running)
+		svc.registering.Done()
+		r.keep(svc.running)
 	})
 }
 
 // AwaitRegistration waits for the first attempt to register each adapter. It
 // must not run concurrently with Register.
-func (f *Service) AwaitRegistration() { f.registering.Wait() }
+func (svc *Service) AwaitRegistration() { svc.registering.Wait() }
 
 // registration is the entry of one adapter at a registry.
 type registration struct {

@@ -32,28 +32,28 @@ func indexOf(v *fsm.View, id string) int {
 	return slices.IndexFunc(v.Servers, func(s fsm.Server) bool { return s.ID == id })
 }
 
-func (f *Service) locateNode(v *fsm.View, name string) server.Servant {
-	i := indexOf(v, f.config.Node)
+func (svc *Service) locateNode(v *fsm.View, name string) server.Servant {
+	i := indexOf(v, svc.config.Node)
 	if i < 0 || name != nodeName(i) {
 		return nil
 	}
-	return nodeType.Bind(&replica{service: f, view: v, index: i})
+	return nodeType.Bind(&replica{service: svc, view: v, index: i})
 }
 
 // getReplicaNode returns a null proxy on a single-node cluster, which icestormadmin reports as not replicated.
-func (f *Service) getReplicaNode(_ context.Context, c *server.Call) error {
-	v := f.cluster.View()
-	i := indexOf(v, f.config.Node)
+func (svc *Service) getReplicaNode(_ context.Context, c *server.Call) error {
+	v := svc.cluster.View()
+	i := indexOf(v, svc.config.Node)
 	if i < 0 || len(v.Servers) < 2 {
 		return returnProxy(c, proto.Proxy{})
 	}
-	return returnProxy(c, f.nodeProxy(v, i))
+	return returnProxy(c, svc.nodeProxy(v, i))
 }
 
 // nodeProxy returns a node's Node proxy, with only that node's endpoints.
-func (f *Service) nodeProxy(v *fsm.View, index int) proto.Proxy {
+func (svc *Service) nodeProxy(v *fsm.View, index int) proto.Proxy {
 	id := proto.Identity{Name: nodeName(index), Category: v.Graph.Instance()}
-	return proto.NewProxy(id, streams(f.endpointsOf(v, v.Servers[index].ID))...)
+	return proto.NewProxy(id, streams(svc.endpointsOf(v, v.Servers[index].ID))...)
 }
 
 func (r *replica) nodes(_ context.Context, c *server.Call) error {
@@ -94,13 +94,13 @@ func (r *replica) up() []proto.GroupInfo {
 	return out
 }
 
-func (f *Service) leader() (string, uint64) {
-	if f.config.Leader == nil {
+func (svc *Service) leader() (string, uint64) {
+	if svc.config.Leader == nil {
 		return "", 0
 	}
-	return f.config.Leader()
+	return svc.config.Leader()
 }
 
-func (f *Service) live(id string) bool {
-	return id == f.config.Node || f.config.Live == nil || f.config.Live(id)
+func (svc *Service) live(id string) bool {
+	return id == svc.config.Node || svc.config.Live == nil || svc.config.Live(id)
 }

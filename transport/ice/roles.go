@@ -67,17 +67,17 @@ func (o *AdapterOptions) localProxy(id proto.Identity, endpoints []proto.Endpoin
 }
 
 // ServeRole is Serve for a listener of one object adapter.
-func (f *Service) ServeRole(l net.Listener, t server.Transport, role Role) error {
-	return f.servers[role].Serve(l, t)
+func (svc *Service) ServeRole(l net.Listener, t server.Transport, role Role) error {
+	return svc.servers[role].Serve(l, t)
 }
 
 // ServePacketRole is ServePacket for a socket of one object adapter.
-func (f *Service) ServePacketRole(p net.PacketConn, role Role) error {
-	return f.servers[role].ServePacket(p, "udp")
+func (svc *Service) ServePacketRole(p net.PacketConn, role Role) error {
+	return svc.servers[role].ServePacket(p, "udp")
 }
 
-func (f *Service) newRoleServer(config server.Config, role Role, o *AdapterOptions) *server.Server {
-	config.Objects = roleObjects{f, role}
+func (svc *Service) newRoleServer(config server.Config, role Role, o *AdapterOptions) *server.Server {
+	config.Objects = roleObjects{svc, role}
 	config.MessageSizeMax = cmp.Or(o.MessageSizeMax, config.MessageSizeMax)
 	config.Connections = cmp.Or(o.Connections, config.Connections)
 	return server.New(config)

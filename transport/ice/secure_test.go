@@ -24,11 +24,11 @@ import (
 )
 
 // dialTLS connects to a new ssl listener with a certificate of the role.
-func (f *testService) dialTLS(t *testing.T, role fsm.Role, staysSecure bool) *peer {
+func (svc *testService) dialTLS(t *testing.T, role fsm.Role, staysSecure bool) *peer {
 	t.Helper()
 	cert := []tls.Certificate{testca.New(t, "demo").Client("c", role, time.Hour)}
 	l := memnet.Listen(t)
-	go f.Serve(l, server.Transport{Name: "ssl", StaysSecure: staysSecure,
+	go svc.Serve(l, server.Transport{Name: "ssl", StaysSecure: staysSecure,
 		TLS: &tls.Config{Certificates: cert, ClientAuth: tls.RequestClientCert}})
 	c := &peer{t: t, conn: tls.Client(memnet.Dial(t, l.Addr().String()), &tls.Config{Certificates: cert, InsecureSkipVerify: true})}
 	if _, err := c.message(); err != nil {

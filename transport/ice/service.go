@@ -125,60 +125,62 @@ type Service struct {
 // New returns a Service without listeners. It keeps any configured adapters registered until Shutdown. It fails if an
 // endpoint cannot be parsed.
 func New(config Config) (*Service, error) {
-	f := &Service{config: config, log: config.Log, cluster: config.Cluster, hub: config.Hub}
-	if f.log == nil {
-		f.log = hclog.NewNullLogger()
+	svc := &Service{config: config, log: config.Log, cluster: config.Cluster, hub: config.Hub}
+	if svc.log == nil {
+		svc.log = hclog.NewNullLogger()
 	}
-	f.config.ConfirmTimeout = cmp.Or(config.ConfirmTimeout, time.Second)
+	svc.config.ConfirmTimeout = cmp.Or(config.ConfirmTimeout, time.Second)
 	own, err := parseEndpoints(config.Endpoints)
 	if err != nil {
 		return nil, fmt.Errorf("published endpoints: %w", err)
 	}
-	f.own, f.ownEvents = own, own
+	svc.own, svc.ownEvents = own, own
 	if len(config.PublishEndpoints) > 0 {
-		if f.ownEvents, err = parseEndpoints(config.PublishEndpoints); err != nil {
+		if svc.ownEvents, err = parseEndpoints(config.PublishEndpoints); err != nil {
 			return nil, fmt.Errorf("published endpoints: %w", err)
 		}
 	}
-	f.sizeMax = cmp.Or(config.Server.MessageSizeMax, proto.DefaultMaxSize)
-	f.manager, f.finder, f.locator = managerType.Bind(f), finderType.Bind(f), locatorType.Bind(f)
-	f.topicType = newTopicType()
-	config.Server.Objects, config.Server.Log = f, f.log
-	config.Server.Allow = f.authorize
-	config.Server.Missing = f.noteMissing
+	svc.sizeMax = cmp.Or(config.Server.MessageSizeMax, proto.DefaultMaxSize)
+	svc.manager, svc.finder, svc.locator = managerType.Bind(svc), finderType.Bind(svc), locatorType.Bind(svc)
+	svc.topicType = newTopicType()
+	config.Server.Objects, config.Server.Log = svc, svc.log
+	config.Server.Allow = svc.authorize
+	config.Server.Missing = svc.noteMissing
 	config.Server.Authorizer = server.NewAuthorizer(config.Cluster, config.Certificates)
 	config.Server.NewSession = func() server.Session { return new(delivery.Burst) }
-	f.servers[RoleAll] = server.New(config.Server)
-	f.servers[RoleManager] = f.newRoleServer(config.Server, RoleManager, &config.Manager)
-	f.servers[RolePublish] = f.newRoleServer(config.Server, RolePublish, &config.Publish)
-	f.running, f.stop = context.WithCancel(context.Background())
-	f.Register(config.Adapter, f.own)
-	f.Register(config.Manager.Registration, f.own)
-	f.Register(config.Publish.Registration, f.ownEvents)
-	return f, nil
+	svc.servers[RoleAll] = server.New(config.Server)
+	svc.servers[RoleManager] = svc.newRoleServer(config.Server, RoleManager, &config.Manager)
+	svc.servers[RolePublish] = svc.newRoleServer(config.Server, RolePublish, &config.Publish)
+	svc.running, svc.stop = context.WithCancel(context.Background())
+	svc.Register(config.Adapter, svc.own)
+	svc.Register(config.Manager.Registration, svc.own)
+	svc.Register(config.Publish.Registration, svc.ownEvents)
+	return svc, nil
 }
 
 // Serve accepts connections until Shutdown. It closes l.
-func (f *Service) Serve(l net.Listener, t server.Transport) error { return f.ServeRole(l, t, RoleAll) }
+func (svc *Service) Serve(l net.Listener, t server.Transport) error {
+	return svc.ServeRole(l, t, RoleAll)
+}
 
 // ServePacket receives events as datagrams until Shutdown. It closes p.
-func (f *Service) ServePacket(p net.PacketConn) error { return f.ServePacketRole(p, RoleAll) }
+func (svc *Service) ServePacket(p net.PacketConn) error { return svc.ServePacketRole(p, RoleAll) }
 
 // Drain(true) closes all connections gracefully and sends new clients to other nodes. Drain(false) accepts them again.
-func (f *Service) Drain(on bool) {
-	for _, s := range f.servers {
+func (svc *Service) Drain(on bool) {
+	for _, s := range svc.servers {
 		s.Drain(on)
 	}
 }
 
 // Shutdown unregisters the adapters, completes the requests in flight, closes all connections gracefully and waits for
 // all goroutines. If ctx is done first, the remaining connections are aborted.
-func (f *Service) Shutdown(ctx context.Context) error {
-	f.stop()
-	f.background.Wait()
+func (svc *Service) Shutdown(ctx context.Context) error {
+	svc.stop()
+	svc.background.Wait()
 	var errs [roles]error
 	var all sync.WaitGroup
-	for i, s := range f.servers {
+	for i, s := range svc.servers {
 		all.Go(func() { errs[i] = s.Shutdown(ctx) })
 	}
 	all.Wait()
@@ -186,39 +188,39 @@ func (f *Service) Shutdown(ctx context.Context) error {
 }
 
 // Stats returns the statistics of every listener.
-func (f *Service) Stats() []server.Stats {
+func (svc *Service) Stats() []server.Stats {
 	var all []server.Stats
-	for _, s := range f.servers {
+	for _, s := range svc.servers {
 		all = append(all, s.Stats()...)
 	}
 	return all
 }
 
 // PublishedEndpoints returns this node's endpoints as strings, for the "ice" entry of its member addresses.
-func (f *Service) PublishedEndpoints() []string {
-	out := make([]string, len(f.own))
-	for i := range f.own {
-		out[i] = f.own[i].String()
+func (svc *Service) PublishedEndpoints() []string {
+	out := make([]string, len(svc.own))
+	for i := range svc.own {
+		out[i] = svc.own[i].String()
 	}
 	return out
 }
 
 // propose applies op and converts any error to the exception for the client of r.
-func (f *Service) propose(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
-	result, err := f.change(ctx, r, op)
+func (svc *Service) propose(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
+	result, err := svc.change(ctx, r, op)
 	return result, wireError(r, err)
 }
 
 // fresh returns a view that contains every change acknowledged before the call. It falls back to the local replica if
 // no leader responds in time.
-func (f *Service) fresh(ctx context.Context) *fsm.View {
-	if f.cluster.Impaired() != nil {
-		return f.cluster.View()
+func (svc *Service) fresh(ctx context.Context) *fsm.View {
+	if svc.cluster.Impaired() != nil {
+		return svc.cluster.View()
 	}
-	ctx, cancel := context.WithTimeout(ctx, f.config.ConfirmTimeout)
+	ctx, cancel := context.WithTimeout(ctx, svc.config.ConfirmTimeout)
 	defer cancel()
-	if v, err := f.cluster.Read(ctx); err == nil {
+	if v, err := svc.cluster.Read(ctx); err == nil {
 		return v
 	}
-	return f.cluster.View()
+	return svc.cluster.View()
 }

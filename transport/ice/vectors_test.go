@@ -236,8 +236,8 @@ func replyDecoder(t *testing.T, lines []capture.Message) *proto.Decoder {
 	return nil
 }
 
-func replayDatagrams(t *testing.T, f *testService, lines []capture.Message) {
-	conn, err := net.Dial("udp", f.udp)
+func replayDatagrams(t *testing.T, svc *testService, lines []capture.Message) {
+	conn, err := net.Dial("udp", svc.udp)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -249,8 +249,8 @@ func replayDatagrams(t *testing.T, f *testService, lines []capture.Message) {
 
 // replayStream sends the client's messages and compares the replies. If a capture ends with a client message, the
 // server must close the connection.
-func replayStream(t *testing.T, f *testService, name string, lines []capture.Message) {
-	c := f.dial(t)
+func replayStream(t *testing.T, svc *testService, name string, lines []capture.Message) {
+	c := svc.dial(t)
 	for _, l := range lines {
 		if l.FromClient() {
 			c.conn.Write(l.Bytes) // may fail if the server has closed
@@ -321,9 +321,9 @@ func stream(port int) []byte {
 }
 
 // checkScenario waits for the expected events, and checks them and the expected topics.
-func checkScenario(t *testing.T, f *testService, s scenario) {
+func checkScenario(t *testing.T, svc *testService, s scenario) {
 	t.Helper()
-	got := f.hub.wait(len(s.events))
+	got := svc.hub.wait(len(s.events))
 	for i := range got {
 		got[i].params = ""
 	}
@@ -331,7 +331,7 @@ func checkScenario(t *testing.T, f *testService, s scenario) {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
 	for _, name := range s.topics {
-		if f.group.View().Graph.Topic(name) == nil {
+		if svc.group.View().Graph.Topic(name) == nil {
 			t.Errorf("no topic %q", name)
 		}
 	}

@@ -38,7 +38,7 @@ type Loader struct {
 }
 
 // New returns a loader.
-func New(group Cluster) *Loader { return &Loader{cluster: group, slot: make(chan struct{}, 1)} }
+func New(cluster Cluster) *Loader { return &Loader{cluster: cluster, slot: make(chan struct{}, 1)} }
 
 // Load applies an update atomically, if the condition holds. from identifies the requester for the history. Load
 // returns the errors of Propose and Read. A *fsm.Refusal of kind [fsm.ErrRoutesChanged] means that the condition does

@@ -22,8 +22,8 @@ func newGroup() *fakecluster.Cluster {
 }
 
 // beforeSecondPart calls f whenever the second part of a load is proposed. An error from f fails that proposal.
-func beforeSecondPart(g *fakecluster.Cluster, f func() error) {
-	g.Intercept(func(op fsm.Op) error {
+func beforeSecondPart(cluster *fakecluster.Cluster, f func() error) {
+	cluster.Intercept(func(op fsm.Op) error {
 		if s, ok := op.(fsm.StageRoutes); ok && s.Part == 1 {
 			return f()
 		}
@@ -51,9 +51,9 @@ func table(entries int) string {
 }
 
 // assign gives the MEID g1 to owner, as a concurrent client would.
-func assign(g *fakecluster.Cluster, owner string) error {
+func assign(cluster *fakecluster.Cluster, owner string) error {
 	record := fsm.RouteRecord{Verb: routing.Assign, Owner: owner, MEIDs: []string{"g1"}}
-	_, err := g.Commit(fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.MapUpdate, Records: []fsm.RouteRecord{record}}}})
+	_, err := cluster.Commit(fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.MapUpdate, Records: []fsm.RouteRecord{record}}}})
 	return err
 }
 
@@ -163,9 +163,9 @@ func TestAbandonedLargeLoadChangesNothing(t *testing.T) {
 	}
 }
 
-func mustLoad(t *testing.T, g *fakecluster.Cluster, text string) fsm.Result {
+func mustLoad(t *testing.T, cluster *fakecluster.Cluster, text string) fsm.Result {
 	t.Helper()
-	r, err := routeload.New(g).Load(t.Context(), update(t, text), fsm.Condition{}, "")
+	r, err := routeload.New(cluster).Load(t.Context(), update(t, text), fsm.Condition{}, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,14 +42,14 @@ type batchRequest struct {
 	err    error
 }
 
-// BatchProposals returns a replacement for g.Propose that combines concurrent registrations, acknowledgements and moves
+// BatchProposals returns a replacement for cluster.Propose that combines concurrent registrations, acknowledgements and moves
 // of apps into few commands. It also registers the handler for batches from other nodes, so call it once on every node.
 //
 // Each such command makes every node copy the list of apps. Without batching, a node's work would grow with the square
 // of the number of apps, and with the number of nodes that report acknowledgements.
-func BatchProposals(g Cluster) func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
-	b := &batcher{cluster: g, turn: make(chan struct{}, 1)}
-	g.Handle(batchMethod, b.handle)
+func BatchProposals(cluster Cluster) func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
+	b := &batcher{cluster: cluster, turn: make(chan struct{}, 1)}
+	cluster.Handle(batchMethod, b.handle)
 	return b.propose
 }
 

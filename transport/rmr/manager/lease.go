@@ -158,10 +158,10 @@ func (m *Manager) renew(ctx context.Context, requestedAt time.Time) error {
 }
 
 // waitForIndex waits until the local replica has applied index.
-func waitForIndex(ctx context.Context, g Cluster, index uint64) error {
+func waitForIndex(ctx context.Context, cluster Cluster, index uint64) error {
 	for {
-		changed := g.Changed()
-		if g.View().Index >= index {
+		changed := cluster.Changed()
+		if cluster.View().Index >= index {
 			return nil
 		}
 		if !wake.On(ctx, changed) {

@@ -151,16 +151,16 @@ type testManager struct {
 	ran     chan struct{}
 }
 
-func serve(t testing.TB, g Cluster, change ...func(*Config)) *testManager {
+func serve(t testing.TB, cluster Cluster, change ...func(*Config)) *testManager {
 	t.Helper()
-	return serveOn(t, g, "127.0.0.1:0", change...)
+	return serveOn(t, cluster, "127.0.0.1:0", change...)
 }
 
-func serveOn(t testing.TB, g Cluster, address string, change ...func(*Config)) *testManager {
+func serveOn(t testing.TB, cluster Cluster, address string, change ...func(*Config)) *testManager {
 	t.Helper()
 	// The lease is long, so that it does not expire on a slow machine, and so that nodes which a test lists but does
 	// not run are not marked as dead.
-	cfg := Config{Cluster: g, Lease: time.Minute, DeltaTimeout: time.Minute, Dial: dialLoopback, Resolve: resolveOnlyIPs}
+	cfg := Config{Cluster: cluster, Lease: time.Minute, DeltaTimeout: time.Minute, Dial: dialLoopback, Resolve: resolveOnlyIPs}
 	if n := memnet.Of(t); n != nil {
 		cfg.Dial, cfg.sendQueue = n.DialContext, memoryQueue{}
 	}

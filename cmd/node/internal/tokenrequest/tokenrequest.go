@@ -70,10 +70,10 @@ type Cluster interface {
 }
 
 // Serve commits the requests in a node's data directory until ctx is done.
-func Serve(ctx context.Context, dir string, g Cluster, log hclog.Logger) error {
+func Serve(ctx context.Context, dir string, cluster Cluster, log hclog.Logger) error {
 	failing := false
 	for running := true; running; running = wake.After(ctx, pollInterval) {
-		err := commit(ctx, dir, g)
+		err := commit(ctx, dir, cluster)
 		if err != nil && !failing {
 			log.Warn("cannot add the token that was requested in the data directory", "error", err)
 		}
@@ -82,7 +82,7 @@ func Serve(ctx context.Context, dir string, g Cluster, log hclog.Logger) error {
 	return nil
 }
 
-func commit(ctx context.Context, dir string, g Cluster) error {
+func commit(ctx context.Context, dir string, cluster Cluster) error {
 	r, err := read(dir)
 	if errors.Is(err, fs.ErrNotExist) || r.Refused != "" {
 		return nil
@@ -90,7 +90,7 @@ func commit(ctx context.Context, dir string, g Cluster) error {
 	if err != nil {
 		return err
 	}
-	v, err := g.Read(ctx)
+	v, err := cluster.Read(ctx)
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func commit(ctx context.Context, dir string, g Cluster) error {
 		return remove(dir) // an attempt with an unknown outcome has succeeded
 	}
 	token := fsm.Token{Name: r.Name, Role: fsm.RoleCluster, Hash: r.Hash, Made: r.Made}
-	_, err = g.Propose(ctx, fsm.SetToken{Token: token}, "data directory "+dir)
+	_, err = cluster.Propose(ctx, fsm.SetToken{Token: token}, "data directory "+dir)
 	if errors.As(err, new(*fsm.Refusal)) {
 		r.Refused = err.Error()
 		return errors.Join(err, write(dir, r))

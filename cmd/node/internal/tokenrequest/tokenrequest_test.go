@@ -19,8 +19,8 @@ import (
 
 func TestRequestWaitsForTheNodeAndIsDecidedOnce(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		dir, group := t.TempDir(), fakecluster.New(fsm.New(fsm.Config{}))
-		if _, err := group.Commit(fsm.Init{ClusterID: "C", Instance: "IceStorm", Version: fsm.ProgramVersion}); err != nil {
+		dir, cluster := t.TempDir(), fakecluster.New(fsm.New(fsm.Config{}))
+		if _, err := cluster.Commit(fsm.Init{ClusterID: "C", Instance: "IceStorm", Version: fsm.ProgramVersion}); err != nil {
 			t.Fatal(err)
 		}
 		await := func() (bool, error) {
@@ -41,7 +41,7 @@ func TestRequestWaitsForTheNodeAndIsDecidedOnce(t *testing.T) {
 			t.Errorf("while a request is pending: %v", err)
 		}
 		var node sync.WaitGroup
-		node.Go(func() { _ = tokenrequest.Serve(t.Context(), dir, group, hclog.NewNullLogger()) })
+		node.Go(func() { _ = tokenrequest.Serve(t.Context(), dir, cluster, hclog.NewNullLogger()) })
 		t.Cleanup(node.Wait)
 		if added, err := await(); !added || err != nil {
 			t.Errorf("after the start: %v, %v", added, err)
@@ -52,7 +52,7 @@ func TestRequestWaitsForTheNodeAndIsDecidedOnce(t *testing.T) {
 		if added, err := request(2); added || err == nil {
 			t.Errorf("a name in use: %v, %v", added, err)
 		}
-		if got := group.View().Tokens; len(got) != 1 || got[0].Role != fsm.RoleCluster || got[0].Hash[0] != 1 {
+		if got := cluster.View().Tokens; len(got) != 1 || got[0].Role != fsm.RoleCluster || got[0].Hash[0] != 1 {
 			t.Errorf("tokens = %+v", got)
 		}
 		if files, _ := os.ReadDir(dir); len(files) > 0 {

@@ -54,11 +54,11 @@ func isEdit(history fsm.File, now fsm.FileCopy) bool {
 
 // record adds a node's copy to the history. Call it after applying the change, so that a crash in between only repeats
 // the change.
-func record(ctx context.Context, g Cluster, history fsm.File, now fsm.FileCopy, applied bool) error {
+func record(ctx context.Context, cluster Cluster, history fsm.File, now fsm.FileCopy, applied bool) error {
 	if before, _ := history.Copy(now.Node); before.Sum == now.Sum {
 		return nil
 	}
-	_, err := g.Propose(ctx, fsm.NoteFile{Name: history.Name, Copy: now, Applied: applied}, history.Name)
+	_, err := cluster.Propose(ctx, fsm.NoteFile{Name: history.Name, Copy: now, Applied: applied}, history.Name)
 	return err
 }
 

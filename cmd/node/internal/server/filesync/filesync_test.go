@@ -68,8 +68,8 @@ func TestOnlyEditsOfThePlatformApply(t *testing.T) {
 	}
 }
 
-func newRoutes(t *testing.T, g Cluster) *Routes {
-	return &Routes{Path: filepath.Join(t.TempDir(), "routes"), Limit: 1000, Cluster: g, Log: hclog.NewNullLogger()}
+func newRoutes(t *testing.T, cluster Cluster) *Routes {
+	return &Routes{Path: filepath.Join(t.TempDir(), "routes"), Limit: 1000, Cluster: cluster, Log: hclog.NewNullLogger()}
 }
 
 func tableTo(host string) string { return "newrt|start\nmse|100|-1|" + host + ":1\nnewrt|end\n" }

@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	// maxGroup is the maximum number of commands in a group.
-	maxGroup = 256
-	// maxGrouped is the size, in bytes, above which a command is always sent alone.
-	maxGrouped = 1 << 10
-	// groupFormat is the first byte of an encoded group. No encoded command starts with it.
-	groupFormat = 0
+	// maxConvoy is the maximum number of commands in a convoy.
+	maxConvoy = 256
+	// maxInConvoy is the size, in bytes, above which a command is always sent alone.
+	maxInConvoy = 1 << 10
+	// convoyFormat is the first byte of an encoded convoy. No encoded command starts with it.
+	convoyFormat = 0
 )
 
 // entry is an op and the encoded command that holds it.
@@ -22,16 +22,16 @@ type entry struct {
 	data []byte
 }
 
-// groupable reports whether e may be sent with others.
-func (e entry) groupable() bool { return len(e.data) <= maxGrouped && fromClient(e.op) }
+// joinsConvoy reports whether e may be sent with others.
+func (e entry) joinsConvoy() bool { return len(e.data) <= maxInConvoy && fromClient(e.op) }
 
-// group is a list of commands that travel to the leader in one call and are handed to Raft together. Each one becomes a
+// convoy is a list of commands that travel to the leader in one call and are handed to Raft together. Each one becomes a
 // log entry of its own and has its own result. Forwarding more than one needs cluster version 5.
-type group []entry
+type convoy []entry
 
 // size returns the total size of the commands, in bytes.
-func (g group) size() (bytes int) {
-	for _, e := range g {
+func (c convoy) size() (bytes int) {
+	for _, e := range c {
 		bytes += len(e.data)
 	}
 	return bytes
@@ -39,9 +39,9 @@ func (g group) size() (bytes int) {
 
 // try returns an error if one of the commands panics on v. Several are tried as a batch, in which each meets the state
 // that those before it leave, and the graph is copied only once. A refusal ends a batch, so each is then tried alone.
-func (g group) try(v *fsm.View) error {
-	ops := make([]fsm.Op, len(g))
-	for i, e := range g {
+func (c convoy) try(v *fsm.View) error {
+	ops := make([]fsm.Op, len(c))
+	for i, e := range c {
 		ops[i] = e.op
 	}
 	if len(ops) > 1 {
@@ -58,26 +58,26 @@ func (g group) try(v *fsm.View) error {
 }
 
 // encode returns the body of a cluster.propose call. A single command is sent as it is, which all releases can read.
-func (g group) encode() []byte {
-	if len(g) == 1 {
-		return g[0].data
+func (c convoy) encode() []byte {
+	if len(c) == 1 {
+		return c[0].data
 	}
-	b := append(make([]byte, 0, 1+2*len(g)+g.size()), groupFormat)
-	for _, e := range g {
+	b := append(make([]byte, 0, 1+2*len(c)+c.size()), convoyFormat)
+	for _, e := range c {
 		b = append(binary.BigEndian.AppendUint16(b, uint16(len(e.data))), e.data...)
 	}
 	return b
 }
 
-var errGroup = errors.New("cannot decode a group of commands")
+var errConvoy = errors.New("cannot decode a convoy of commands")
 
-// decodeGroup reads what encode wrote.
-func decodeGroup(b []byte) (g group, err error) {
-	if len(b) == 0 || b[0] != groupFormat {
+// decodeConvoy reads what encode wrote.
+func decodeConvoy(b []byte) (commands convoy, err error) {
+	if len(b) == 0 || b[0] != convoyFormat {
 		c, err := fsm.DecodeCommand(b)
-		return group{{c.Op, b}}, err
+		return convoy{{c.Op, b}}, err
 	}
-	for b = b[1:]; len(b) >= 2 && len(g) < maxGroup; {
+	for b = b[1:]; len(b) >= 2 && len(commands) < maxConvoy; {
 		end := 2 + int(binary.BigEndian.Uint16(b))
 		if end > len(b) {
 			break
@@ -86,12 +86,12 @@ func decodeGroup(b []byte) (g group, err error) {
 		if err != nil {
 			return nil, err
 		}
-		g, b = append(g, entry{c.Op, b[2:end:end]}), b[end:]
+		commands, b = append(commands, entry{c.Op, b[2:end:end]}), b[end:]
 	}
-	if len(b) > 0 || len(g) < 2 {
-		return nil, errGroup
+	if len(b) > 0 || len(commands) < 2 {
+		return nil, errConvoy
 	}
-	return g, nil
+	return commands, nil
 }
 
 // encodeResults returns the reply to a cluster.propose call.

@@ -16,20 +16,20 @@ import (
 	"floe/topics"
 )
 
-// countGroups counts the calls with several commands that a node serves. It delays each call, so that they overlap. If
+// countConvoys counts the calls with several commands that a node serves. It delays each call, so that they overlap. If
 // served is not nil, it runs after the first such call, whose reply is then lost.
-func countGroups(n *clustertest.Node, served func()) *atomic.Int32 {
-	groups := new(atomic.Int32)
+func countConvoys(n *clustertest.Node, served func()) *atomic.Int32 {
+	convoys := new(atomic.Int32)
 	n.InterceptProposals(func(commands int, serve func() ([]byte, error)) ([]byte, error) {
 		time.Sleep(time.Millisecond)
 		reply, err := serve()
-		if commands > 1 && groups.Add(1) == 1 && served != nil {
+		if commands > 1 && convoys.Add(1) == 1 && served != nil {
 			served()
 			return nil, context.Canceled
 		}
 		return reply, err
 	})
-	return groups
+	return convoys
 }
 
 // createTwice creates 40 topics through n concurrently, each of them twice. One of the two must succeed and have its
@@ -79,9 +79,9 @@ func createEach(t *testing.T, n *clustertest.Node, names ...string) []error {
 func TestGatheredChangesKeepTheirOwnResults(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
-		groups := countGroups(c.Leader(), nil)
+		convoys := countConvoys(c.Leader(), nil)
 		createTwice(t, c.Follower())
-		if groups.Load() == 0 {
+		if convoys.Load() == 0 {
 			t.Error("no changes were forwarded together")
 		}
 	})
@@ -91,10 +91,10 @@ func TestGatheredChangesApplyOnceAcrossALeaderChange(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		leader, follower := c.Leader(), c.Follower()
-		groups := countGroups(leader, func() { c.Network.Isolate(leader.Name, c.Names()...) })
+		convoys := countConvoys(leader, func() { c.Network.Isolate(leader.Name, c.Names()...) })
 		createTwice(t, follower)
-		if groups.Load() == 0 || follower.LeaderID() == leader.Name {
-			t.Errorf("%d groups, leader %s", groups.Load(), follower.LeaderID())
+		if convoys.Load() == 0 || follower.LeaderID() == leader.Name {
+			t.Errorf("%d convoys, leader %s", convoys.Load(), follower.LeaderID())
 		}
 	})
 }
@@ -103,7 +103,7 @@ func TestSequenceStopsAtItsFirstFailureAcrossALeaderChange(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		leader, follower := c.Leader(), c.Follower()
-		countGroups(leader, func() { c.Network.Isolate(leader.Name, c.Names()...) })
+		countConvoys(leader, func() { c.Network.Isolate(leader.Name, c.Names()...) })
 		errs := createEach(t, follower, "A", "B", "A", "C", "D")
 		if len(errs) != 3 || errs[0] != nil || errs[1] != nil || !errors.Is(errs[2], topics.ErrExists) {
 			t.Errorf("errors = %v", errs)

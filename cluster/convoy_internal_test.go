@@ -13,7 +13,7 @@ type panics struct{ fsm.Op }
 
 func (panics) Kind() fsm.Kind { return 60_000 }
 
-func TestTryFindsAPanicAnywhereInAGroup(t *testing.T) {
+func TestTryFindsAPanicAnywhereInAConvoy(t *testing.T) {
 	a, b := fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "b"}
 	for name, tt := range map[string]struct {
 		ops    []fsm.Op
@@ -27,7 +27,7 @@ func TestTryFindsAPanicAnywhereInAGroup(t *testing.T) {
 		"only successes":         {[]fsm.Op{a, b, fsm.Link{From: "a", To: "b"}}, false},
 		"a refusal":              {[]fsm.Op{a, a, b}, false},
 	} {
-		var g group
+		var g convoy
 		for _, op := range tt.ops {
 			g = append(g, entry{op: op})
 		}
