@@ -10,7 +10,6 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
-	"floe/scripts/floetest/needs"
 )
 
 func checksFormerCluster(cfg *cluster.Config) {
@@ -251,7 +250,6 @@ func TestNewClusterStartsAtTheAddressOfARemovedVoter(t *testing.T) {
 }
 
 func TestOldNodesThatReturnAfterTheBootstrapStopNothing(t *testing.T) {
-	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n := c.Nodes[0]

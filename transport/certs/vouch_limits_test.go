@@ -10,13 +10,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/syncbuf"
 	"floe/topics/access"
 )
 
 func TestWriteUnderWayStopsAtTheSuspension(t *testing.T) {
-	needs.Time(t)
 	s := newSite(t)
 	n1, n2 := s.start("n1"), s.start("n2")
 	near, far := net.Pipe() // has no buffer, so the write proceeds only as the thief reads

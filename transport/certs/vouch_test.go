@@ -19,7 +19,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"floe/fsm"
-	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/syncbuf"
 	"floe/topics/access"
 	"floe/transport/certs"
@@ -327,7 +326,6 @@ func TestRelayOfAVouchedConnectionCannotWriteToIt(t *testing.T) {
 }
 
 func TestNoDataPassesWhileAMemberIsSilent(t *testing.T) {
-	needs.Time(t)
 	s := newSite(t)
 	n1, n2, n3 := s.start("n1"), s.start("n2"), s.start("n3")
 	conns := slices.Concat(connectBothWays(t, n1.Source, n2.steal()), connectBothWays(t, n1.Source, n2.Source))

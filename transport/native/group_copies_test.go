@@ -212,7 +212,6 @@ func TestPlainFloodDoesNotKeepAGroupFromTheLine(t *testing.T) {
 }
 
 func TestDeliveringBacklogsWithAFullSpoolDropsNothing(t *testing.T) {
-	needs.Time(t)
 	for name, test := range map[string]struct{ at, line, connection int }{
 		"slow line":                  {at: 1, line: 100 * mbit},
 		"slow workers":               {at: 0, connection: 5 * mbit},

@@ -11,7 +11,6 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
-	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
 	"floe/transport/ice/proto"
@@ -305,7 +304,6 @@ func manyStructs(n int, value byte) (raw, json string) {
 }
 
 func TestFrozenSubscribersOfLargeEventsDelayNoOtherAndLoseNothing(t *testing.T) {
-	needs.Time(t)
 	memnet.Test(t, func(t *testing.T) {
 		const events, structs = 5, 800_000 // their JSON exceeds the cache
 		n := start(t, 0)

@@ -14,7 +14,8 @@ import (
 	"testing"
 )
 
-// Time skips a test under -short. Use it for a test that takes more than about half a second.
+// Time skips a test under -short. Use it for a test that takes more than about half a second, unless it guards a
+// guarantee.
 func Time(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

@@ -8,7 +8,6 @@ import (
 
 	"floe/cluster"
 	"floe/scripts/floetest/memnet"
-	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -118,7 +117,6 @@ func TestBusyPublisherLeavesANodeThatRefusesOrDrains(t *testing.T) {
 }
 
 func TestBusyPublisherLosesNothingWhenItsNodeStops(t *testing.T) {
-	needs.Time(t)
 	for phase := range 8 {
 		memnet.Run(t, fmt.Sprint(phase), func(t *testing.T) {
 			p := startBusyPublisher(t)

@@ -15,7 +15,6 @@ import (
 	"floe/routing/derive"
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
-	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 )
 
@@ -69,7 +68,6 @@ func wantChanges(t *testing.T, g *fakeNode, a *rmrapp.App) {
 }
 
 func TestProgramAtTheAddressOfAnEndedAppKeepsItsSeedFile(t *testing.T) {
-	needs.Time(t)
 	for name, c := range map[string]struct {
 		app         string
 		nodeRestart bool

@@ -13,7 +13,6 @@ import (
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
-	"floe/scripts/floetest/needs"
 	"floe/transport/internal/tcpinfo"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -82,7 +81,6 @@ func (n *node) sendAsLink(t *testing.T, messages int, meid string) time.Duration
 }
 
 func TestLinkLosesNothingToEndpointsThatRead(t *testing.T) {
-	needs.Time(t)
 	for name, route := range map[string]string{
 		"alone":                       "A",
 		"in a group of unequal speed": "A,B",

@@ -17,7 +17,6 @@ import (
 	"floe/cluster/logstore"
 	"floe/fsm"
 	"floe/scripts/floetest"
-	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -218,7 +217,6 @@ func (n posingNode) attempts() []attempt {
 }
 
 func TestEveryListenerFollowsTheTable(t *testing.T) {
-	needs.Time(t)
 	for phase := standing.Serving; phase <= standing.Aborted; phase++ {
 		t.Run(phase.String(), func(t *testing.T) {
 			n := startPosingNode(t)

@@ -11,7 +11,6 @@ import (
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
 	"floe/scripts/floetest/memnet"
-	"floe/scripts/floetest/needs"
 	"floe/transport/http/backup"
 )
 
@@ -72,7 +71,6 @@ func TestRecoveryWarnsOfLostChangesUnreachableVotersAndRevivedAccess(t *testing.
 }
 
 func TestRecoveryStartsOverAndDiscardsOnlyOnTheCommandLine(t *testing.T) {
-	needs.Time(t)
 	data, _ := stoppedNode(t)
 	alone := []string{"recover", "--data", data, "--members", "n1=" + memnet.RefusingAddress(t), "--yes", "--force"}
 	wantOutput(t, 0, nil, alone...)

@@ -10,13 +10,11 @@ import (
 	"floe/cluster/datadir"
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/fsm"
-	"floe/scripts/floetest/needs"
 	"floe/topics/access"
 	"floe/transport/http/backup"
 )
 
 func TestRestoreSaysWhoseAccessTheDirectoryHas(t *testing.T) {
-	needs.Time(t)
 	const taken, leftOut, kept = "floe token add rescue --role cluster --data /", "the backup's access was left out: ", "stay as they were"
 	for _, restrict := range []string{
 		"access grant cert:app --publish a --yes", "cert revoke " + strings.Repeat("5a", 16), "token add root --role cluster",
@@ -98,7 +96,6 @@ func TestBackupWithoutAccessWarnsOfAnOlderDirectory(t *testing.T) {
 }
 
 func TestReplacingAnOlderClusterGivesItOnlyTheBackupsAccess(t *testing.T) {
-	needs.Time(t)
 	older, file := outdatedNode(t)
 	_, address := clitest.StartNode(t, "--id", "n1", "--data", older, "--stop-timeout", "100ms")
 	for range 20 { // its index passes the backup's

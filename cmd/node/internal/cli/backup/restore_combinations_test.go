@@ -15,7 +15,6 @@ import (
 	"floe/cluster"
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/fsm"
-	"floe/scripts/floetest/needs"
 	"floe/topics/access"
 )
 
@@ -293,7 +292,6 @@ func (h *accessHistory) violation(t *testing.T, nodes []restoredNode) string {
 
 // Each of three nodes has any kind of directory, and any value of --with-access or none. Any of them bootstraps the cluster.
 func TestRestoreNeverBringsBackAccessThatWasWithdrawnBeforeTheBackup(t *testing.T) {
-	needs.Time(t)
 	h := newAccessHistory(t)
 	var restored []restoredNode
 	for _, kind := range []string{lostDir, emptyDir, olderDir, laggingDir, equalDir, newerDir, rescuedDir, formerDir, foreignDir} {

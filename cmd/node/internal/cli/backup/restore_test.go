@@ -92,7 +92,6 @@ func editBackupHeader(t *testing.T, file string, edit func(*backup.Header)) {
 }
 
 func TestRestoreTakesOverClientsOnlyIfToldTo(t *testing.T) {
-	needs.Time(t)
 	for client, add := range map[string]func(t *testing.T, address string){
 		"RMR application 127.0.0.1:1": func(t *testing.T, address string) {
 			clitest.MustRun(t, address, "routes", "listeners", "add", "127.0.0.1:1")
