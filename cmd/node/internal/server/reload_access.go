@@ -22,7 +22,7 @@ func (c Config) CheckReload(next Config) string {
 	if len(changes) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("this node still admits clients as it did before its configuration changed (%s); %s",
+	return fmt.Sprintf("this node still admits clients by the settings of its start (%s); %s",
 		strings.Join(changes, "; "), ReloadRemedy)
 }
 
@@ -54,23 +54,23 @@ func (o *options) accessChanges(next *options) (changes []string) {
 	}
 
 	if len(addresses) > 0 {
-		changes = append(changes, "the addresses of "+strings.Join(addresses, ", "))
+		changes = append(changes, "the addresses have changed for "+strings.Join(addresses, ", "))
 	}
 	if len(ranges) > 0 {
-		changes = append(changes, "allow-from for "+strings.Join(ranges, ", "))
+		changes = append(changes, "allow-from has changed for "+strings.Join(ranges, ", "))
 	}
 	if len(security) > 0 {
-		changes = append(changes, "TLS for "+strings.Join(security, ", "))
+		changes = append(changes, "TLS has changed for "+strings.Join(security, ", "))
 	}
 
 	if withoutSpaces(o.IceAllow) != withoutSpaces(next.IceAllow) {
-		changes = append(changes, "ice-allow")
+		changes = append(changes, "ice-allow has changed")
 	}
 	if withoutSpaces(o.RMRAllow) != withoutSpaces(next.RMRAllow) {
-		changes = append(changes, "rmr-allow")
+		changes = append(changes, "rmr-allow has changed")
 	}
 	if !slices.Equal(sortedSet(o.NATS.Origins), sortedSet(next.NATS.Origins)) {
-		changes = append(changes, "nats-ws-origins")
+		changes = append(changes, "nats-ws-origins has changed")
 	}
 	return changes
 }

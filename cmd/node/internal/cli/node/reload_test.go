@@ -159,28 +159,28 @@ func TestReloadThatChangesWhoIsAdmittedIsAProblemUntilItIsUndone(t *testing.T) {
 	)
 	with := func(settings, list string) string { return strings.Replace(settings, "10.0.0.0/16", list, 1) }
 	for name, c := range map[string]struct{ before, after, want string }{
-		"narrower range":        {listed, with(listed, "10.0.0.0/24"), "(allow-from for ice, rmr, rmr-topics, rtg); restart floe"},
-		"wider range":           {listed, with(listed, "10.0.0.0/8"), "(allow-from for ice, "},
-		"further range":         {listed, with(listed, "192.168.0.0/24,10.0.0.0/16"), "(allow-from for ice, "},
-		"own list":              {listed, with(listed, "10.0.0.0/16;rmr=10.0.0.7"), "(allow-from for rmr)"},
-		"first list":            {listed, with(listed, "10.0.0.0/16;http=10.0.0.0/8"), "(allow-from for http)"},
-		"removed list":          {with(listed, "10.0.0.0/16;rtg=10.0.0.0/8"), listed, "(allow-from for rtg)"},
-		"removed list of ssl":   {with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), ssl, "(allow-from for ice-ssl; TLS for ice-ssl)"},
-		"new ice-allow":         {"", "ice-allow = 'change=none'", "(ice-allow)"},
-		"changed rmr-allow":     {"rmr-allow = '1=none'", "rmr-allow = '*=none'", "(rmr-allow)"},
-		"removed rules":         {"ice-allow = 'change=none'; rmr-allow = '*=none'", "", "(ice-allow; rmr-allow)"},
-		"listener off":          {"", "ice = 'off'", "(the addresses of ice)"},
-		"listener on":           {listed, listed + "nats = ':4222'", "(the addresses of nats)"},
-		"listener omitted":      {listed, listed + "listeners = 'peer,http,ice,rmr,rmr-topics'", "(the addresses of rtg)"},
-		"listener on loopback":  {listed, listed + "ice = '127.0.0.1:10000'", "(the addresses of ice)"},
-		"wildcard address":      {listed, listed + "ice = '0.0.0.0:10000'", "(the addresses of ice)"},
-		"TLS on":                {"", tls, "(TLS for peer, http)"},
-		"TLS off":               {tls, tls + "insecure = 'http'", "(TLS for http)"},
-		"TLS for WebSocket":     {pages, pages + tls, "(TLS for peer, nats-ws, http)"},
-		"removed origin":        {twoSites, pages + "nats-ws-origins = 'https://a.example'", "(nats-ws-origins)"},
-		"first origins":         {pages, twoSites, "(nats-ws-origins)"},
-		"origins in place of *": {anySite, twoSites, "(nats-ws-origins)"},
-		"* in place of origins": {twoSites, anySite, "(nats-ws-origins)"},
+		"narrower range":        {listed, with(listed, "10.0.0.0/24"), "(allow-from has changed for ice, rmr, rmr-topics, rtg); restart floe"},
+		"wider range":           {listed, with(listed, "10.0.0.0/8"), "(allow-from has changed for ice, "},
+		"further range":         {listed, with(listed, "192.168.0.0/24,10.0.0.0/16"), "(allow-from has changed for ice, "},
+		"own list":              {listed, with(listed, "10.0.0.0/16;rmr=10.0.0.7"), "(allow-from has changed for rmr)"},
+		"first list":            {listed, with(listed, "10.0.0.0/16;http=10.0.0.0/8"), "(allow-from has changed for http)"},
+		"removed list":          {with(listed, "10.0.0.0/16;rtg=10.0.0.0/8"), listed, "(allow-from has changed for rtg)"},
+		"removed list of ssl":   {with(ssl, "10.0.0.0/16;ice-ssl=10.0.0.7"), ssl, "(allow-from has changed for ice-ssl; TLS has changed for ice-ssl)"},
+		"new ice-allow":         {"", "ice-allow = 'change=none'", "(ice-allow has changed)"},
+		"changed rmr-allow":     {"rmr-allow = '1=none'", "rmr-allow = '*=none'", "(rmr-allow has changed)"},
+		"removed rules":         {"ice-allow = 'change=none'; rmr-allow = '*=none'", "", "(ice-allow has changed; rmr-allow has changed)"},
+		"listener off":          {"", "ice = 'off'", "(the addresses have changed for ice)"},
+		"listener on":           {listed, listed + "nats = ':4222'", "(the addresses have changed for nats)"},
+		"listener omitted":      {listed, listed + "listeners = 'peer,http,ice,rmr,rmr-topics'", "(the addresses have changed for rtg)"},
+		"listener on loopback":  {listed, listed + "ice = '127.0.0.1:10000'", "(the addresses have changed for ice)"},
+		"wildcard address":      {listed, listed + "ice = '0.0.0.0:10000'", "(the addresses have changed for ice)"},
+		"TLS on":                {"", tls, "(TLS has changed for peer, http)"},
+		"TLS off":               {tls, tls + "insecure = 'http'", "(TLS has changed for http)"},
+		"TLS for WebSocket":     {pages, pages + tls, "(TLS has changed for peer, nats-ws, http)"},
+		"removed origin":        {twoSites, pages + "nats-ws-origins = 'https://a.example'", "(nats-ws-origins has changed)"},
+		"first origins":         {pages, twoSites, "(nats-ws-origins has changed)"},
+		"origins in place of *": {anySite, twoSites, "(nats-ws-origins has changed)"},
+		"* in place of origins": {twoSites, anySite, "(nats-ws-origins has changed)"},
 		"contradiction":         {listed, with(listed, "ice=10.0.0.7"), "cannot start this node; correct it and reload: --rmr"},
 
 		"reordered ranges":  {with(listed, "10.0.0.0/16,10.1.0.7"), with(listed, "10.1.0.7/32, 10.0.0.0/16"), ""},
@@ -207,14 +207,14 @@ func TestReloadInPlaceOfIceBoxReportsChangedAccess(t *testing.T) {
 		admin   = "Ice.Admin.InstanceName=box\nIce.Admin.Endpoints=tcp -p 9002\n"
 	)
 	n := planReloadable(t, "--ice-config", first+publish, "--icebox")
-	n.wantProblem(first+publish+"Floe.AllowFrom=10.0.0.0/24", "(allow-from for ice)")
-	n.wantProblem(first+"A.Publish.Endpoints=tcp -h 127.0.0.1 -p 9001", "(the addresses of ice)")
+	n.wantProblem(first+publish+"Floe.AllowFrom=10.0.0.0/24", "(allow-from has changed for ice)")
+	n.wantProblem(first+"A.Publish.Endpoints=tcp -h 127.0.0.1 -p 9001", "(the addresses have changed for ice)")
 	n.wantProblem(strings.ReplaceAll(first+publish, "A", "B"), "lacks the service")
-	n.wantProblem(first+publish+admin, "(the addresses of ice)")
+	n.wantProblem(first+publish+admin, "(the addresses have changed for ice)")
 	n.wantProblem(publish+first, "")
 
 	const local = first + "A.Publish.Endpoints=tcp -h 127.0.0.1 -p 9001\n"
 	n = planReloadable(t, "--ice-config", local+admin, "--icebox")
-	n.wantProblem(local+admin+"Floe.AllowFrom=10.0.0.0/24", "(allow-from for ice)")
-	n.wantProblem(local, "(the addresses of ice)")
+	n.wantProblem(local+admin+"Floe.AllowFrom=10.0.0.0/24", "(allow-from has changed for ice)")
+	n.wantProblem(local, "(the addresses have changed for ice)")
 }
