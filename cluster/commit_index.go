@@ -47,8 +47,7 @@ func (n *Node) saveCriticalChange(next *fsm.View) {
 // not serving after a restart without a quorum, because its cluster version is too old.
 func isCritical(old, next *fsm.View) bool {
 	durable := func(p fsm.Policy) bool { return p.Durable }
-	receivers := old.Graph != next.Graph && slices.ContainsFunc(next.Policies, durable) &&
-		next.AffectsDurableEvents(old, time.Now().UnixNano())
+	receivers := old.Graph != next.Graph && slices.ContainsFunc(next.Policies, durable) && next.AffectsDurableEvents(old)
 	access := old.Grants != next.Grants || !sameSlice(old.Tokens, next.Tokens)
 	return receivers || access || !sameSlice(old.Policies, next.Policies) ||
 		old.Distribution.Standby != next.Distribution.Standby || old.Version != next.Version

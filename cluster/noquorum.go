@@ -200,7 +200,7 @@ func (n *Node) reportNoLeader(hellos []discovery.Hello, raftUptime time.Duration
 	}
 	q.Reason = n.adviseAfterMove(&q)
 	effect := "changes are refused until one is elected, but events and messages still flow"
-	if view := n.state.View(); checkRaised(view) != nil {
+	if view := n.state.View(); awaitsRaise(view) {
 		effect = describeRaise(view)
 	}
 	n.problems.Set("leader", "no leader: "+q.detail()+"; "+effect)

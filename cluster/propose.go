@@ -118,7 +118,7 @@ func (p *proposal) finish(ctx context.Context, result fsm.Result) (fsm.Result, e
 func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error) {
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
-	if err := checkRaised(n.state.View()); err != nil {
+	if err := n.checkRaised(); err != nil {
 		return fsm.Result{}, err
 	}
 	p, err := n.newProposal(ctx, from, op)

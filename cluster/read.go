@@ -116,13 +116,10 @@ func (n *Node) awaitApplied(ctx context.Context, index uint64) (*fsm.View, error
 			return nil, halt
 		}
 		if !wake.After(ctx, 50*time.Millisecond, changed) {
-			return nil, cmp.Or(checkRaised(n.state.View()), ctx.Err())
+			return nil, cmp.Or(n.checkRaised(), ctx.Err())
 		}
 	}
 }
-
-// isServed reports whether clients may be served by a state. The empty state has no cluster version.
-func isServed(view *fsm.View) bool { return view.Version >= fsm.OldestServed }
 
 // AwaitCurrent waits until this node has caught up with a leader since it started. Until then its replica may lack
 // changes that were acknowledged just before it stopped, because the stored commit index lags. An event that is routed

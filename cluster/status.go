@@ -230,6 +230,9 @@ func (n *Node) recordedFindings() finding.List {
 	if text := n.survivorProblem(); text != "" {
 		found["survivor"] = finding.Finding{Code: finding.Membership, Text: text}
 	}
+	if text := n.heldVersionProblem(); text != "" {
+		found["version"] = finding.Finding{Code: finding.Membership, Text: text}
+	}
 	var all finding.List
 	for _, key := range slices.Sorted(maps.Keys(found)) {
 		all = append(all, found[key])
@@ -280,6 +283,9 @@ func (n *Node) checkStoring() error {
 		}
 		return errors.New("no leader")
 	case !ri.caughtUp.Load():
+		if view := n.state.View(); awaitsRaise(view) {
+			return errors.New(cmp.Or(n.heldVersionProblem(), describeRaise(view)))
+		}
 		return fmt.Errorf("catching up with leader %s", leader)
 	case ri.raft.State() != raft.Leader:
 		if err := ri.raft.Gate.Progress.Lag(time.Now(), ri.raft.AppliedIndex()); err != nil {

@@ -23,20 +23,7 @@ func (n *Node) checkProposable(op fsm.Op) error {
 	if op.Kind() == fsm.KindRaiseVersion {
 		return nil
 	}
-	return checkRaised(n.state.View())
-}
-
-// checkRaised returns a *NoQuorum while a state is too old to be served.
-func checkRaised(view *fsm.View) error {
-	if view.ClusterID == "" || isServed(view) {
-		return nil
-	}
-	return &NoQuorum{Reason: describeRaise(view)}
-}
-
-func describeRaise(view *fsm.View) string {
-	return fmt.Sprintf("the data is of cluster version %d, so this node serves no clients until a leader with this release is elected",
-		view.Version)
+	return n.checkRaised()
 }
 
 // ensureVersion refuses an op that needs a higher cluster version. The state would refuse it too, but only on the nodes

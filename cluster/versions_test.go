@@ -127,7 +127,7 @@ func TestOldStateIsNotServedUntilALeaderHasRaisedIt(t *testing.T) {
 			"Propose":       second(follower.Propose(t.Context(), create("a"), "test")),
 			"ProposeInTerm": second(leader.ProposeInTerm(t.Context(), leader.Term(), create("a"), "test")),
 		} {
-			if !errors.As(err, new(*cluster.NoQuorum)) || !strings.Contains(err.Error(), "cluster version 8") {
+			if !errors.As(err, new(*cluster.NoQuorum)) || !strings.Contains(err.Error(), "cluster version 11") {
 				t.Errorf("%s: error = %v", name, err)
 			}
 		}
@@ -140,6 +140,44 @@ func TestOldStateIsNotServedUntilALeaderHasRaisedIt(t *testing.T) {
 		}
 		mustPropose(t, follower, create("a"))
 	})
+}
+
+func TestFollowerNamesTheVoterThatHoldsAnOldStateBack(t *testing.T) {
+	for name, row := range map[string]struct {
+		leader, other uint32
+		named         bool
+	}{
+		"the last release leads": {leader: fsm.OldestPeer, other: fsm.OldestPeer - 1, named: true},
+		"this release leads":     {leader: fsm.ProgramVersion, other: fsm.OldestPeer - 1},
+		"no voter is too old":    {leader: fsm.OldestPeer, other: fsm.OldestPeer},
+	} {
+		bubble(t, func(t *testing.T) {
+			c := idleAt(t, fsm.OldestServed-1)
+			leader, follower := c.Leader(), c.Follower()
+			var other string
+			for i, m := range follower.Replica().Members {
+				switch m.ID {
+				case follower.Name:
+				case leader.Name:
+					follower.Replica().Members[i].Supports = row.leader
+				default:
+					follower.Replica().Members[i].Supports = row.other
+					other = m.ID
+				}
+			}
+			follower.ForgetCaughtUp()
+
+			for source, text := range map[string]string{
+				"Problems": fmt.Sprint(follower.Problems()),
+				"Ready":    fmt.Sprint(follower.Ready()),
+				"Propose":  fmt.Sprint(second(follower.Propose(t.Context(), create("a"), "test"))),
+			} {
+				if strings.Contains(text, "floe remove "+other) != row.named || !strings.Contains(text, "version 11") {
+					t.Errorf("%s: %s: %s", name, source, text)
+				}
+			}
+		})
+	}
 }
 
 func TestSpacedChangesMakeOneEntryEach(t *testing.T) {
@@ -159,7 +197,8 @@ func TestSpacedChangesMakeOneEntryEach(t *testing.T) {
 func TestOpOfAHigherVersionNeverReachesTheLog(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := idleAt(t, fsm.OldestServed)
-		leader, op := c.Leader(), fsm.DropGroup{}
+		leader := c.Leader()
+		op := fsm.SetSlice{Files: []fsm.SliceFile{{Name: "A.ice", Text: strings.Repeat(" ", fsm.MaxSliceBytes)}}} // needs version 13
 		before := leader.Figures().LastIndex
 		_, each := c.Follower().ProposeEach(t.Context(), []fsm.Op{op, op}, "test")
 		for name, err := range map[string]error{

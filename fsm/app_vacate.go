@@ -18,8 +18,7 @@ func (VacateApps) Kind() Kind { return KindVacateApps }
 // MayVacate reports whether [VacateApps] would take the IP addresses of an app. While a node is out, a restarted process
 // may be unable to request its table, and has to be dialed. A replica that has ended is forgotten instead.
 func (v *View) MayVacate(a App) bool {
-	return v.Version >= Version12 && len(v.Distribution.Out) == 0 &&
-		!a.Dialed && slices.ContainsFunc(a.Control, hasIP) && len(v.Replicas(a.Endpoint())) == 1
+	return len(v.Distribution.Out) == 0 && !a.Dialed && slices.ContainsFunc(a.Control, hasIP) && len(v.Replicas(a.Endpoint())) == 1
 }
 
 // Addresses returns the control addresses with which the app has registered, including the vacated ones.

@@ -82,8 +82,8 @@ func TestVacatedAddressPassesToItsListenerWhichKeepsIt(t *testing.T) {
 func TestVacateAppsNeedsVersion12(t *testing.T) {
 	n := nodeAt(fsm.Version11)
 	n.op(registerKPI)
-	if err := n.op(vacate(n, "kpi:4560")).Err(); !errors.Is(err, fsm.ErrVersion) || n.View().MayVacate(n.View().Apps[0]) {
-		t.Errorf("error = %v, want ErrVersion, and MayVacate to be false", err)
+	if err := n.op(vacate(n, "kpi:4560")).Err(); !errors.Is(err, fsm.ErrVersion) {
+		t.Errorf("error = %v, want ErrVersion", err)
 	}
 }
 

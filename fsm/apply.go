@@ -41,12 +41,8 @@ func (v *View) Supports(op Op) error {
 	if need <= max(v.Version, 1) {
 		return nil
 	}
-
-	remedy := "it rises by itself once all voters run a program that knows it"
-	if need <= OldestPeer {
-		remedy = "it rises once an upgraded node leads: find one with floe members, and run floe transfer ID"
-	}
-	return refusef(ErrVersion, "needs cluster version %d, the cluster is at %d; %s", need, v.Version, remedy)
+	return refusef(ErrVersion, "needs cluster version %d, the cluster is at %d; it rises by itself once all voters run a program that knows it",
+		need, v.Version)
 }
 
 // changesUserData reports whether op changes user data, such as topics or routes. The batch with which a node joins by

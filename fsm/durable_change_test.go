@@ -37,7 +37,7 @@ func TestOnlyChangesOfDurableTopicsAndOfLinksAffectDurableEvents(t *testing.T) {
 		{fsm.Link{From: "ordinary", Remote: far}, true},
 		{fsm.DestroyTopic{Name: "linked"}, true},
 	} {
-		if got := after(old, c.op).AffectsDurableEvents(old, 1); got != c.want {
+		if got := after(old, c.op).AffectsDurableEvents(old); got != c.want {
 			t.Errorf("%#v: got %t", c.op, got)
 		}
 	}

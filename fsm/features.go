@@ -59,7 +59,6 @@ const (
 	//   - [Command.Automatic], restoring over a used cluster, [Distribution.Copy] and [View.FromBackup]
 	//   - restores that leave a gap in the ids, and continue the ids and route versions of the state that they replace
 	//   - [TakeOver], [Policy.Retry], and durable subscriptions that outlast their certificate by [Policy.Keep]
-	//   - the record of durable policies that have ended ([View.MayHaveDurableEvents])
 	//   - [Member.Away]
 	Version7 = 7
 
@@ -75,7 +74,6 @@ const (
 	//   - the peer call icestorm.replicas, by which IceStorm replicas compare their lists
 	//   - [Command.Author], and the same author in the header of peer calls
 	//   - revocations by name, the issue time of a subscription's certificate, and tokens that replace an expired one
-	//   - the record of which receivers an ended policy has covered ([View.EndedPolicyProtects])
 	Version8 = 8
 
 	// Version9 is the cluster version of release v0.8.0. It adds:
@@ -100,7 +98,7 @@ const (
 	//     cluster has this version
 	//   - durable policies without a limit ([Policy.Unlimited])
 	//   - Slice definitions ([SetSlice], [DropSlice]), and the refusal of new topics whose subject has the prefix of JSON
-	//   - the end of the record of ended policies; the peer call backlog.outlasting tells of their backlogs instead
+	//   - the peer call backlog.outlasting, which lists the backlogs of durable policies that have ended
 	//   - the relay and the RMR listeners of a batch in the history
 	//   - [RenewToken], [RetireSecrets] and [Token.Former]
 	//   - links to another cluster whose identity has its instance name, instead of a name under which it is registered
@@ -121,9 +119,13 @@ const (
 
 	// OldestServed is the oldest cluster version at which a node serves clients. It replays an older state as it is, and
 	// waits until a leader has raised the version. Code outside this package need not consider the versions below it.
-	OldestServed = Version9
+	OldestServed = Version12
 
 	// OldestPeer is the cluster version that every node beside this one must support. A leader therefore raises any lower
 	// version to it at once.
-	OldestPeer = Version11
+	OldestPeer = Version12
+
+	// OldestRestored is the lowest cluster version of a state that is restored into a directory. A later backup keeps its
+	// own version, also below OldestServed, so that the release which took it can open the directory.
+	OldestRestored = Version9
 )

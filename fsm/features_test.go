@@ -28,18 +28,9 @@ func TestOnlyReceiptsAndAPrefetchNeedVersion11(t *testing.T) {
 }
 
 func TestRefusalForAVersionNamesWhatRaisesIt(t *testing.T) {
-	for _, row := range []struct {
-		op   fsm.Op
-		want string
-	}{
-		{op: billing, want: "floe transfer"},
-		{op: withReceipts, want: "floe transfer"},
-		{op: fsm.RetireSecrets{}, want: "once all voters run"},
-	} {
-		err := nodeAt(fsm.OldestServed).View().Supports(row.op)
-		if !errors.Is(err, fsm.ErrVersion) || !strings.Contains(err.Error(), row.want) {
-			t.Errorf("%T: got %v, want %q", row.op, err, row.want)
-		}
+	err := nodeAt(fsm.Version11).View().Supports(fsm.RetireSecrets{})
+	if !errors.Is(err, fsm.ErrVersion) || !strings.Contains(err.Error(), "once all voters run") {
+		t.Errorf("got %v", err)
 	}
 }
 
@@ -51,7 +42,7 @@ func TestRestoreNeedsTheVersionOfItsBackup(t *testing.T) {
 		}
 		// The downgrade restores with the newer binary, and starts the older one.
 		offline, err := backup.Restored(nil, fsm.CommitRestore{})
-		if err != nil || offline.Version != max(version, fsm.OldestServed) {
+		if err != nil || offline.Version != max(version, fsm.Version9) {
 			t.Errorf("a backup of version %d gives %+v, %v", version, offline, err)
 		}
 	}

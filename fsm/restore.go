@@ -309,7 +309,6 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	next.FromBackup = cluster.FromBackup
 	next.Restoration = cluster.Restoration
 	next.Departed = cluster.Departed
-	next.ended = cluster.ended
 	next.Distribution.Copy = cluster.Distribution.Copy
 	// Whether another route manager is running now does not depend on when the backup was taken.
 	next.Distribution.Standby, next.Distribution.Switched = cluster.Distribution.Standby, cluster.Distribution.Switched

@@ -98,8 +98,6 @@ func equalItems[T any](a, b []T) bool {
 // AccessQuestion has the facts from which [AccessQuestion.Decide] chooses [CommitRestore.Access].
 type AccessQuestion struct {
 	Target, Backup *View
-	// Running is set for a cluster, and not for the directory of a stopped node.
-	Running bool
 	// Incomplete is set if the backup was taken without the access that its cluster had.
 	Incomplete bool
 	// Override is the user's choice, or nil.
@@ -115,22 +113,15 @@ func (q AccessQuestion) Decide() (takes bool, err error) {
 	case q.Incomplete:
 		return false, &Refusal{Kind: ErrBackup, Detail: "it lacks its cluster's tokens and grants, because it was not taken with " +
 			"the role cluster; use a backup that was, or restore without them with --with-access=false (over HTTP: with_access=false)"}
-	case q.Override != nil, !q.Target.RestrictsAccess(), SameAccess(q.Target, q.Backup):
+	case q.Override != nil, !q.Target.RestrictsAccess(), SameAccess(q.Target, q.Backup), lineage == Behind:
 		return true, nil
-	case lineage == Behind && (!q.Running || q.Target.replacesAccess()):
-		return true, nil
-	case lineage == Behind:
-		return false, &Refusal{Kind: ErrTwoAccesses, Detail: "the cluster's tokens and grants are older than the backup's, and only " +
-			"a cluster whose nodes are all upgraded can replace them; stop its nodes and restore with --data, or " + accessChoices}
 	case !q.Backup.RestrictsAccess(): // both choices have the same result
 		return false, nil
 	}
 	return false, &Refusal{Kind: ErrTwoAccesses, Detail: "the target has tokens, grants or revocations of its own, which are " +
-		"neither an earlier nor a later state of the backup's; " + accessChoices}
+		"neither an earlier nor a later state of the backup's; give --with-access to add the backup's to them, " +
+		"or --with-access=false to keep them alone (over HTTP: with_access=true or false)"}
 }
-
-const accessChoices = "give --with-access to add the backup's to them, or --with-access=false to keep them alone " +
-	"(over HTTP: with_access=true or false)"
 
 // replacesAccess reports whether a restore into the running cluster v can replace its access, and not only add to it.
 func (v *View) replacesAccess() bool { return v.Version >= Version12 }

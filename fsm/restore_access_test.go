@@ -2,7 +2,6 @@ package fsm_test
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"floe/fsm"
@@ -114,8 +113,8 @@ func TestRunningClusterThatIsBehindLosesItsOwnAccessFromVersion12(t *testing.T) 
 		newer := changedAt(nodeAt(version), 0, root, gone, addToken("more", fsm.RoleRead), fsm.DropToken{Name: "gone"})
 		n := changedAt(nodeAt(version), 0, root, gone)
 		n.must(t, join, mayOnlySubscribe("cert:gone", "a"))
-		_, err := fsm.AccessQuestion{Target: n.View(), Backup: newer.View(), Running: true}.Decide()
-		wantEqual(t, "refused", errors.Is(err, fsm.ErrTwoAccesses) && strings.Contains(err.Error(), "restore with --data"), !replaces)
+		takes, err := fsm.AccessQuestion{Target: n.View(), Backup: newer.View()}.Decide()
+		wantEqual(t, "the backup's access is taken", takes && err == nil, true)
 
 		n.must(t, fsm.StageRestore{Data: snapshotOf(t, newer.State), Replace: true}, fsm.CommitRestore{Parts: 1, Access: true, Replace: true})
 		v := n.View()

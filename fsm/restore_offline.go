@@ -19,7 +19,7 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 	old := cmp.Or(replaced, &View{Graph: empty})
 	d := &draft{View: View{
 		Index: restoredIndex, Graph: empty, UserChanges: 1, Shift: old.Index + old.Shift,
-		Version:    min(max(v.Version, OldestServed), ProgramVersion), // the release that took the backup can still open it
+		Version:    min(max(v.Version, OldestRestored), ProgramVersion), // the release that took the backup can still open it
 		FromBackup: v.backupName(),
 
 		Routes: old.Routes, Apps: old.Apps, Grants: old.Grants,

@@ -89,7 +89,7 @@ type snapshotHeader struct {
 	FromBackup string `codec:"fb,omitempty"`
 
 	Destroyed *destroyedIDs `codec:"dt,omitempty"`
-	Ended     []endedPolicy `codec:"ep,omitempty"`
+	// The key "ep" is taken. Snapshots of cluster versions 7 to 11 list ended policies under it, which the decoder skips.
 
 	// Added in cluster version 8.
 	Restoration *Restoration `codec:"rn,omitempty"`
@@ -177,7 +177,6 @@ func (p *snapshot) encode(enc *recordEncoder) {
 	}
 	head.Credentials = v.hasCredentials()
 	head.Destroyed = v.destroyed
-	head.Ended = v.ended
 	head.Slice = v.Slice
 	head.Departed = v.Departed
 	head.AccessAt = v.accessChangedAt
@@ -362,7 +361,6 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 			return nil, nil, fmt.Errorf("%w: %v", ErrSnapshot, err)
 		}
 	}
-	view.ended = head.Ended
 	view.Departed = head.Departed
 	view.accessChangedAt = head.AccessAt
 	if head.AccessSource != nil {

@@ -196,7 +196,6 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 		}
 		work.Access = accessAfter(&d.View, &work.View, c.Op, index)
 		work.noteAccessChange(&d.View, c)
-		work.ended = endedAfter(&d.View, &work.View, c.Time)
 		work.addToHistory(&d.View, c, index)
 		d.View = work.View
 	}

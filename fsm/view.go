@@ -46,8 +46,6 @@ type View struct {
 	Policies []Policy
 	// Slice is nil without definitions. It points to a new record after each change, and needs [Version12].
 	Slice *Slice
-	// ended needs [Version7], and is empty from [Version12] on.
-	ended []endedPolicy
 	// History lists the recent changes.
 	History History
 	// Servers are the nodes in the Raft configuration, sorted by id.

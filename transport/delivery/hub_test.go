@@ -31,11 +31,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(virtual.TempInMemory{M: m}) 
 // fakeGroup adds shorthands for changes of the topic graph. They ignore errors, such as a repeated subscription.
 type fakeGroup struct{ *fakecluster.Cluster }
 
-func newGroup() *fakeGroup { return newGroupAt(fsm.ProgramVersion) }
-
-func newGroupAt(version uint32) *fakeGroup {
+func newGroup() *fakeGroup {
 	g := &fakeGroup{fakecluster.New(fsm.New(fsm.Config{}))}
-	g.Commit(fsm.Init{ClusterID: "test", Instance: "IceStorm", Version: version})
+	g.Commit(fsm.Init{ClusterID: "test", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	return g
 }
 

@@ -145,10 +145,7 @@ func TestOverrunRemovesItsSubscriberOnceThereIsAQuorum(t *testing.T) {
 
 // startAbsent returns a hub with one event for a durable subscriber that is down, and is kept for 25 s.
 func startAbsent(t *testing.T, c Config, maxAge time.Duration) (*Hub, *fakeGroup, *fakeOpener) {
-	return startAbsentIn(t, newGroup(), c, maxAge)
-}
-
-func startAbsentIn(t *testing.T, g *fakeGroup, c Config, maxAge time.Duration) (*Hub, *fakeGroup, *fakeOpener) {
+	g := newGroup()
 	o := newOpener()
 	g.create("a")
 	g.subscribe("a", "s")

@@ -146,13 +146,11 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 // verdict returns the receiver's removal, if that is still due when only the failures from since on count. outlasts is set
 // if some node has a durable backlog for it from a policy that has ended.
 func (r *Receiver) verdict(f Failure, since time.Time, outlasts bool) (v fsm.Verdict, stands bool) {
-	protected := outlasts || r.canBeDurable() && r.hub.cluster.View().EndedPolicyProtects(r.name, r.serial)
-
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.situation()
 	s.present = since
-	if protected && !s.durable { // left to the nodes that still have a durable backlog for it
+	if outlasts && !s.durable { // left to the nodes that still have a durable backlog for it
 		r.hub.budget.health.warn("failing receiver is not removed, because another node may have durable events for it",
 			"topic", r.name, "receiver", r.label())
 		if !r.failures.verdictIsFinal(s) {

@@ -328,7 +328,7 @@ func (h *Hub) cursorFor(v *fsm.View, p Parcel, share Share, past func() pastRemo
 		h.discardUnqueued(&owner, share.To-share.From, cause)
 		return nil
 	}
-	owner.Link = owner.Link || past().links[owner.Serial] != nil // v0.14.0 does not say so
+	owner.Link = owner.Link || past().links[owner.Serial] != nil // a spool of v0.4.0 does not say so
 	key := orphanKey{string(owner.Label), owner.Link, owner.Serial}
 	if orphans[key] == nil {
 		orphans[key] = &orphan{savedBacklog: savedBacklog{owner, h.budget.store.NewSaved(owner.encode())}, fate: fate}

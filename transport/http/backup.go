@@ -137,7 +137,7 @@ func (s *backupService) readRestore(ctx context.Context, r *http.Request) (req r
 		return req, err
 	}
 
-	question := fsm.AccessQuestion{Target: req.Target, Backup: req.Backup, Running: true, Incomplete: req.header.LacksAccess()}
+	question := fsm.AccessQuestion{Target: req.Target, Backup: req.Backup, Incomplete: req.header.LacksAccess()}
 	if q.Has("with_access") {
 		question.Override = new(q.flag("with_access"))
 	}

@@ -30,7 +30,7 @@ type ClientQuery struct {
 	Permissions *access.Permissions
 	// Match selects the clients with a subscription that overlaps this valid subject or pattern.
 	Match string
-	// Suspended makes Match apply to the suspended subscriptions instead. A node of v0.14.0 ignores it.
+	// Suspended makes Match apply to the suspended subscriptions instead.
 	Suspended bool
 	Protocols []string
 	Node, ID  string

@@ -126,7 +126,7 @@ func (s *groupService) add(ctx context.Context, r *http.Request, req api.NewGrou
 	return api.Done{Message: message}, nil
 }
 
-// removeOp refuses a missing group itself, because below cluster version 10 the op would be refused for its version.
+// removeOp refuses a missing topic or group without a change to the log.
 func (s *groupService) removeOp(ctx context.Context, r *http.Request) (fsm.DropGroup, error) {
 	op := fsm.DropGroup{Topic: queryOf(r).Get("topic"), Name: queryOf(r).Get("name")}
 	v, err := s.replica.Read(ctx)

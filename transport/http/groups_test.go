@@ -14,16 +14,16 @@ import (
 	"floe/transport/http/api"
 )
 
-// groupAPI serves a cluster of that version, which has the durable topic "a".
-func groupAPI(version uint32) (*apitest.Group, apitest.Client) {
+// groupAPI serves a cluster that has the durable topic "a".
+func groupAPI() (*apitest.Group, apitest.Client) {
 	g := apitest.EmptyGroup()
-	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version},
+	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion},
 		fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
 	return g, apitest.Client{Handler: fakenode.NewServer(floehttp.Config{Cluster: g, Nodes: &nodes{}}).Handler()}
 }
 
 func TestGroupKeepsItsPrefetchUnlessARequestHasOne(t *testing.T) {
-	_, c := groupAPI(fsm.Version11)
+	_, c := groupAPI()
 	for _, step := range []struct {
 		prefetch *int
 		message  string
@@ -50,17 +50,14 @@ func TestGroupKeepsItsPrefetchUnlessARequestHasOne(t *testing.T) {
 	}
 }
 
-func TestVersion10RefusesBadSettingsAndNeedsNoRaiseForPrefetch0(t *testing.T) {
-	g, c := groupAPI(fsm.Version10)
+func TestBadSettingsOfGroupsAreRefusedAlsoInAPlan(t *testing.T) {
+	g, c := groupAPI()
 	g.Must(fsm.CreateTopic{Name: "t.a"}, fsm.CreateTopic{Name: "literal.*"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: ">", Durable: true}})
-	const older = "needs cluster version 11, the cluster is at 10; it rises once an upgraded node leads: find one with floe members, and run floe transfer ID"
 	for _, request := range []struct {
 		path, body string
 		status     int
 		ending     string
 	}{
-		{path: "/v1/groups", body: `{"topic":"a","name":"g","prefetch":1}`, status: http.StatusConflict, ending: older},
-		{path: "/v1/policies", body: `{"pattern":"a","durable":true,"receipts":true}`, status: http.StatusConflict, ending: older},
 		{path: "/v1/groups", body: `{"topic":"a","name":"g","prefetch":257}`, status: http.StatusBadRequest, ending: "or 0 for none, not 257"},
 		{path: "/v1/policies", body: `{"pattern":"a","receipts":true}`, status: http.StatusBadRequest, ending: "--receipts needs --durable"},
 		{path: "/v1/groups", body: `{"topic":"t.>","name":"g"}`, status: http.StatusNotFound, ending: "no pattern; add it to each topic by name"},

@@ -451,7 +451,7 @@ func TestTraceTopicExplainsLinksAndReceivers(t *testing.T) {
 	}
 }
 
-// trafficOf has the reports of nodes of v0.14.0. n3 does not respond.
+// trafficOf has fixed reports. n3 does not respond.
 type trafficOf map[string]top.Report
 
 func (trafficOf) IDs() []string { return []string{"n3", "n2", "n1"} }

@@ -5,7 +5,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -16,7 +15,6 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
-	"floe/transport/http/api"
 	"floe/transport/native"
 )
 
@@ -77,30 +75,5 @@ func TestPublishOnDurableTopicReportsWhatIsNotStored(t *testing.T) {
 			}
 			serveAll(t, h, []string{"504 " + request})
 		})
-	}
-}
-
-func TestGroupIsRefusedUntilAnUpgradedNodeHasLed(t *testing.T) {
-	g := apitest.EmptyGroup()
-	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.OldestServed},
-		fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
-	h := fakenode.NewServer(floehttp.Config{Cluster: g, Nodes: &nodes{}}).Handler()
-	const group, want = `{"topic":"a","name":"g"}`, `"message":".*needs cluster version 10, the cluster is at 9`
-	for path, body := range map[string]string{"/v1/groups": group, "/v1/groups/plan": group, "/v1/apply": `{"script":"group add a g"}`} {
-		w := httptest.NewRecorder()
-		h.ServeHTTP(w, httptest.NewRequest("POST", "http://localhost"+path, strings.NewReader(body)))
-		if w.Code != http.StatusConflict || !regexp.MustCompile(want).MatchString(w.Body.String()) {
-			t.Errorf("%s: %d %s", path, w.Code, w.Body)
-		}
-	}
-}
-
-func TestSetPolicyReturnsTheKeepThatTheClusterVersionStores(t *testing.T) {
-	for version, want := range map[uint32]float64{fsm.Version11: 3600, fsm.Version12: 0} {
-		_, c := groupAPI(version)
-		set := apitest.MustCall[api.Policy](t, c, "POST", "/v1/policies", api.Policy{Pattern: "b", Durable: true})
-		if set.KeepSeconds != want {
-			t.Errorf("version %d: got %+v, want %v seconds", version, set, want)
-		}
 	}
 }

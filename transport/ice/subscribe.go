@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
-	"time"
 
 	"floe/fsm"
 	"floe/topics"
@@ -56,7 +55,7 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	for errors.Is(err, topics.ErrSubscribed) { // the replica may have lagged, or another call came first
 		v := t.service.cluster.View()
 		current := v.Graph.FindSubscription(t.Name, id)
-		if reflect.DeepEqual(current, known) || !v.MayHaveDurableEvents(t.Name, time.Now().UnixNano()) {
+		if reflect.DeepEqual(current, known) || !v.PolicyOf(t.Name).Durable {
 			break
 		}
 		known = current

@@ -39,7 +39,7 @@ func NodeReply(reply []byte) []byte {
 	return reply
 }
 
-// These hop counts mark the bundles of durable queue groups, which are never forwarded. They need cluster version 10.
+// These hop counts mark the bundles of durable queue groups, which are never forwarded.
 const (
 	hopsEvent  = 0xff // each message is for one local member of the group
 	hopsAnswer = 0xfe // each message has a token as its reply subject, and a verdict as its data; the subject is its detail
@@ -103,15 +103,12 @@ const (
 	verdictTerminated verdict = 'T'
 	verdictWorking    verdict = 'W' // the event's time starts again
 	verdictLost       verdict = 'R' // the worker has disconnected
-	// verdictUnsent means that no member took the event. Nodes up to v0.14.0 believe that only with detailUnsent.
-	verdictUnsent verdict = 'G'
+	verdictUnsent     verdict = 'G' // no member took the event
 )
 
 const (
-	detailUnsent   = "unsent"
 	detailDraining = "draining" // of verdictWorking: the worker has the event, but is no longer a member
-	// errorMark begins the detail of verdictFailed if the worker has answered with an error. It takes the place of the
-	// delay, so nodes up to v0.14.0 read a Nak without one.
+	// errorMark begins the detail of verdictFailed if the worker has answered with an error. It takes the place of the delay.
 	errorMark = "-ERR"
 	// unconvertedMark does the same if the worker's node cannot convert the event to JSON.
 	unconvertedMark = "-JSON"

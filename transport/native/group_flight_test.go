@@ -68,7 +68,7 @@ func TestWhichVerdictsCountAgainstANode(t *testing.T) {
 			c.publish(0, "e", 1)
 			a := c.oldestAttempt()
 			a.load.failures.Store(2)
-			a.flight.apply(a, v, []byte(detailUnsent), nil)
+			a.flight.apply(a, v, nil, nil)
 			if got := a.load.failures.Load(); got != want {
 				t.Errorf("after the verdict %c, the node has %d failures, want %d", v, got, want)
 			}

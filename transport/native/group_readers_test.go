@@ -115,7 +115,7 @@ func TestReaderThatLeavesHidesNoWorker(t *testing.T) {
 	})
 }
 
-// A node of v0.14.0 does not know the readers, and sends events to their node.
+// A node that has not learned of the readers yet sends events to their node.
 func TestEventThatIsSentToAReadersNodeReturns(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := startGroupCluster(t, 2, time.Second)

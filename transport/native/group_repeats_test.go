@@ -454,7 +454,7 @@ func TestEndingOfAnAnswer(t *testing.T) {
 	if got := endingOfAnswer([]byte("-NAK 2s"), 1500*time.Microsecond); got != (ending{kind: endedByNak, delay: 2 * time.Second, took: 1500 * time.Microsecond}) {
 		t.Errorf("a Nak that took 1.5 ms: got %+v", got)
 	}
-	if got := endingOf(verdictUnsent, []byte(detailUnsent)); got.kind != unsent {
+	if got := endingOf(verdictUnsent, nil); got.kind != unsent {
 		t.Errorf("an event that no member took: got %+v", got)
 	}
 }
@@ -473,12 +473,6 @@ func TestErrorAnswerKeepsItsTextAndTime(t *testing.T) {
 		got := endingOf(v, detail)
 		if want := fmt.Sprintf("%v: %q", errAnswered, text); got.kind != endedByError || got.took != took || got.cause.Error() != want {
 			t.Errorf("%.80q: got %+v, want the cause %s", answer, got, want)
-		}
-
-		// A node of v0.14.0 reads two durations, and ignores an invalid one.
-		first, second, _ := strings.Cut(string(detail), " ")
-		if _, err := time.ParseDuration(first); v != verdictFailed || err == nil || second != took.String() {
-			t.Errorf("%.80q: an older node gets the verdict %c with %q, want a Nak without a delay", answer, v, detail)
 		}
 	}
 }

@@ -45,7 +45,7 @@ type groupSender struct {
 	closed  bool
 }
 
-// GroupSender returns the sender for a durable queue group of a topic. The cluster must be at [fsm.Version10] or later.
+// GroupSender returns the sender for a durable queue group of a topic.
 func (n *Native) GroupSender(r *delivery.Receiver, topic, group string) delivery.Sender {
 	s := &groupSender{native: n, receiver: r, topic: topic, group: group, nodes: workerNodes{loads: map[string]*workload{}}}
 	s.router = router{native: n, burst: new(delivery.Burst)}

@@ -296,7 +296,7 @@ func (r *router) giveWorker(chosen *subscription, m *Msg, bundle *delivery.Event
 		}
 		refused = append(refused, s)
 	}
-	r.native.answer(origin, t, verdictUnsent, []byte(detailUnsent), nil)
+	r.native.answer(origin, t, verdictUnsent, nil, nil)
 	return nil
 }
 

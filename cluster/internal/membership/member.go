@@ -72,12 +72,11 @@ func (m *Member) ServeJoin(ctx context.Context, caller string, r JoinRequest) (J
 }
 
 // ServeRemove removes a node if this node leads.
-func (m *Member) ServeRemove(ctx context.Context, caller string, r RemoveRequest) (Removal, error) {
+func (m *Member) ServeRemove(ctx context.Context, _ string, r RemoveRequest) (Removal, error) {
 	l := m.leading()
 	if l == nil {
 		return Removal{}, rpc.ErrNotLeader
 	}
-	r.From = cmp.Or(r.From, "node "+caller) // older releases send no From
 	return l.remove(ctx, r)
 }
 

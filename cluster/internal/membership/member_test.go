@@ -62,7 +62,7 @@ func TestOnlyTheLeaderServesChanges(t *testing.T) {
 			c := n.runOn(r)
 			_, transfer := n.member.ServeTransfer(t.Context(), "n2", transferRequest{ID: "n3"})
 			_, join := n.member.ServeJoin(t.Context(), "n4", JoinRequest{ID: "n4", Address: "h:4", Supports: fsm.ProgramVersion})
-			_, remove := n.member.ServeRemove(t.Context(), "n2", RemoveRequest{ID: "n2", Leave: true})
+			_, remove := n.member.ServeRemove(t.Context(), "n2", RemoveRequest{ID: "n2", Leave: true, From: "node n2"})
 			for _, err := range []error{transfer, join, remove} {
 				wantError(t, err, []string{"", rpc.CodeNotLeader}[i])
 			}

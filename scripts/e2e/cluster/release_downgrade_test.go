@@ -55,19 +55,23 @@ func TestDowngradeBeforeTheLastNodeKeepsChangesAndBacklogs(t *testing.T) {
 
 	// The old release itself delivers what the newer one has saved.
 	returned := serveSubscribersAt(t, absentHost, nil)
-	for name, received := range map[string]func(string) []int{"present": present, "durable": returned, "ordinary": returned} {
-		for number := range published {
-			awaitNumber(t, received, name, number)
+	awaitAll := func() {
+		for name, received := range map[string]func(string) []int{"present": present, "durable": returned, "ordinary": returned} {
+			for number := range published {
+				awaitNumber(t, received, name, number)
+			}
 		}
 	}
+	awaitAll()
 	if got := returned("ordinary"); len(got) != published {
 		t.Errorf("ordinary events were repeated: %v", slices.Sorted(slices.Values(got)))
 	}
 
-	for _, n := range c.Nodes {
-		restartOn(c, n, thisBuild)
-	}
+	swap(thisBuild, c.Nodes...)
 	awaitVersion(fsm.ProgramVersion, c.Nodes...)
+	publishExcept(nil)
+	awaitAll()
+
 	made := load.stop()
 	for _, n := range c.Nodes {
 		checkHasTopics(t, n, made.acked)

@@ -14,10 +14,10 @@ import (
 )
 
 // forEachTooOldRelease runs a test with the binaries of two releases that this one cannot work with. The first has an
-// older format of the spool, and the second is the first whose cluster version is still served.
+// older format of the spool, and the second is the newest such release.
 func forEachTooOldRelease(t *testing.T, test func(t *testing.T, old string)) {
 	t.Parallel()
-	for _, name := range []string{"v0.4.0", "v0.8.0"} {
+	for _, name := range []string{"v0.4.0", "v0.14.0"} {
 		t.Run(name, func(t *testing.T) { test(t, buildRelease(t, name)) })
 	}
 }
@@ -32,9 +32,6 @@ func TestReleaseDataIsRaisedByTwoOfThreeVoters(t *testing.T) {
 	needs.Heavy(t)
 	t.Parallel()
 	for _, r := range releasesWithClusters(t) {
-		if r.name == "v0.15.0" { // from here on, the data is above that version
-			break
-		}
 		t.Run(r.name, func(t *testing.T) {
 			c, dir := unpackCluster(t, r.archive())
 			useToken(c, dir)
@@ -53,15 +50,15 @@ func TestReleaseDataIsRaisedByTwoOfThreeVoters(t *testing.T) {
 	}
 }
 
-func TestReleaseDataBelowVersion9IsNotServedWithoutAMajority(t *testing.T) {
+func TestReleaseDataBelowVersion12IsNotServedWithoutAMajority(t *testing.T) {
 	needs.Heavy(t)
 	t.Parallel()
-	c, dir := unpackCluster(t, release{name: "v0.7.0"}.archive())
+	c, dir := unpackCluster(t, release{name: "v0.11.0"}.archive())
 	useToken(c, dir)
 	lone := c.Nodes[0]
 	lone.Start("--join", c.Peers())
 
-	const reason = "the data is of cluster version 8, so this node serves no clients until a leader with this release is elected"
+	const reason = "the data is of cluster version 9, so this node serves no clients until a leader with this release is elected"
 	awaitProblem(lone, reason)
 	if o := lone.Floe("status"); !strings.Contains(o.Stdout, reason) || strings.Contains(o.Stdout, "still flow") {
 		t.Errorf("want only the reason why no client is served: %v", o)
@@ -92,8 +89,8 @@ func TestNodeExitsBesideATooOldReleaseAndLeavesItsDataToIt(t *testing.T) {
 		n.Stop()
 
 		n.Program = thisBuild
-		const remedy = "Stop all nodes and start them on this release, or first upgrade them one by one to v0.13.0"
-		wantExit(t, n.StartRefused("--join", c.Nodes[1].Peer()), 1, "runs only beside v0.11.0 or later", remedy)
+		const remedy = "Stop all nodes and start them on this release, or first upgrade them one by one to v0.15.0"
+		wantExit(t, n.StartRefused("--join", c.Nodes[1].Peer()), 1, "runs only beside v0.15.0 or later", remedy)
 		o := n.StartRefused()
 		wantExit(t, o, 1, remedy)
 		names := func(other *floetest.Node) bool {
@@ -149,4 +146,60 @@ func TestTooOldVoterHaltsAtTheRaiseAndCatchesUpAfterItsUpgrade(t *testing.T) {
 		checkHasTopics(t, late, []string{"before", "raised", "restarted"})
 		c.WaitSame()
 	})
+}
+
+// startHeldCluster returns a cluster whose third voter has stopped on v0.14.0. That keeps the others, which run v0.15.0,
+// at cluster version 11. There are five voters, so that the first stays the leader while another restarts.
+func startHeldCluster(t *testing.T) *floetest.Cluster {
+	t.Helper()
+	next := buildRelease(t, "v0.15.0")
+	c := startClusterOf(t, buildRelease(t, "v0.14.0"))
+	c.Nodes[0].Must("create", "before")
+	for _, n := range c.Nodes[:2] {
+		restartOn(c, n, next)
+	}
+	for _, id := range []string{"n4", "n5"} {
+		n := floetest.NewNode(t, id)
+		n.Program = next
+		n.Start("--join", c.Nodes[0].Peer())
+		c.Nodes = append(c.Nodes, n)
+	}
+	c.WaitVoters(5)
+
+	makeLeader(c, c.Nodes[0])
+	awaitVersion(fsm.Version11, c.Nodes...)
+	c.Nodes[2].Stop()
+	return c
+}
+
+func TestUpgradedFollowerNamesTheDeadVoterThatHoldsTheVersionBack(t *testing.T) {
+	t.Parallel()
+	for name, remedy := range map[string]func(t *testing.T, c *floetest.Cluster){
+		"remove": func(_ *testing.T, c *floetest.Cluster) { c.Nodes[1].Must("remove", "n3") },
+		"upgrade": func(t *testing.T, c *floetest.Cluster) {
+			c.Nodes[2].Program = buildRelease(t, "v0.15.0")
+			c.Nodes[2].Start("--join", c.Peers())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := startHeldCluster(t)
+			leader, upgraded := c.Nodes[0], c.Nodes[1]
+			upgraded.Stop()
+			upgraded.Program = thisBuild
+			upgraded.Start("--join", leader.Peer())
+			const advice = "voter n3 last ran a release before v0.15.0 and holds the cluster at version 11; " +
+				"start it on v0.15.0 or, if it is permanently lost, run floe remove n3"
+			awaitProblem(upgraded, advice)
+			for _, o := range []floetest.Output{upgraded.Floe("ready", "--timeout", "2s"), leader.Floe("transfer", upgraded.ID)} {
+				if o.Exit == 0 || !strings.Contains(o.Stdout+o.Stderr, advice) {
+					t.Errorf("want a refusal with the advice: %v", o)
+				}
+			}
+
+			remedy(t, c)
+			upgraded.WaitReady()
+			awaitVersion(fsm.Version12, leader, upgraded)
+			checkHasTopics(t, upgraded, []string{"before"})
+		})
+	}
 }

@@ -272,14 +272,9 @@ func grantRecord(c recordClient, number, variant int) record {
 		remove: func() error { return c.revokeGrant(g.Who) }}
 }
 
-// revokeGrant removes a grant even if that widens access. A node of v0.14.0 or older refuses the parameter that permits
-// that, and widens without it.
+// revokeGrant removes a grant even if that widens access.
 func (c recordClient) revokeGrant(who string) error {
-	_, err := c.RevokeGrantWith(c.ctx, who, false, client.RemovalOptions{AllowWidening: true})
-	if kindOf(err) == api.BadRequest {
-		_, err = c.RevokeGrant(c.ctx, who, false)
-	}
-	return err
+	return errorOf(c.RevokeGrantWith(c.ctx, who, false, client.RemovalOptions{AllowWidening: true}))
 }
 
 func listGrants(c recordClient, found foundFunc) error {

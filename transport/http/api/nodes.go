@@ -63,7 +63,7 @@ type Status struct {
 	UptimeSeconds float64 `json:"uptime_seconds"`
 	// Certificate describes the responding node's certificate, if it has one.
 	Certificate *Certificate `json:"certificate,omitempty"`
-	// Totals is absent for a caller with a grant, and on nodes of v0.11.0 and earlier.
+	// Totals is absent for a caller with a grant.
 	Totals *StatusTotals `json:"totals,omitempty"`
 }
 

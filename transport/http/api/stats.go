@@ -217,7 +217,7 @@ type NodeReport struct {
 	Messages      Counts            `json:"messages"`
 	UptimeSeconds float64           `json:"uptime_seconds"`
 	Draining      bool              `json:"draining,omitempty"`
-	// Time is the node's clock when it made the report. Nodes of v0.13.0 and earlier omit it.
+	// Time is the node's clock when it made the report.
 	Time time.Time `json:"time,omitzero"`
 	// Queues reports the node's event backlogs.
 	Queues *Queues `json:"queues,omitempty"`

@@ -80,7 +80,7 @@ type NewLink struct {
 	// Replace changes the cost, and with At the address, if the link already exists. The link keeps its backlog.
 	Replace bool `json:"replace,omitempty"`
 	// At is the address of the Ice server that has the target: a proxy without its identity, such as
-	// "tcp -h HOST -p 10000", "-s:ssl -h HOST -p 10001" or "@ADAPTER". Nodes up to v0.11.0 refuse a request with it.
+	// "tcp -h HOST -p 10000", "-s:ssl -h HOST -p 10001" or "@ADAPTER".
 	At string `json:"at,omitempty"`
 }
 

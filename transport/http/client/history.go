@@ -51,7 +51,7 @@ func (c *Client) Top(ctx context.Context) (api.Top, error) {
 	return get[api.Top](ctx, c, "/v1/top", nil)
 }
 
-// WideTop is like [Client.Top], with ten times as many topics. Nodes of v0.14.0 and older refuse it.
+// WideTop is like [Client.Top], with ten times as many topics.
 func (c *Client) WideTop(ctx context.Context) (api.Top, error) {
 	return get[api.Top](ctx, c, "/v1/top", url.Values{"wide": {"true"}})
 }

@@ -13,8 +13,7 @@ func (c *Client) Policies(ctx context.Context) ([]api.Policy, error) {
 	return get[[]api.Policy](ctx, c, "/v1/policies", nil)
 }
 
-// SetPolicy adds a policy, or replaces the one that has its pattern. It returns the policy as it was stored: below
-// cluster version 12, a durable one without KeepSeconds gets an hour.
+// SetPolicy adds a policy, or replaces the one that has its pattern. It returns the policy as it was stored.
 func (c *Client) SetPolicy(ctx context.Context, p api.Policy) (api.Policy, error) {
 	if err := checkText(p.Pattern); err != nil {
 		return api.Policy{}, err

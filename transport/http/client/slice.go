@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 
@@ -13,8 +12,7 @@ const slicePath = "/v1/slice"
 
 // Slice returns the Slice definitions.
 func (c *Client) Slice(ctx context.Context) (api.Slice, error) {
-	definitions, err := get[api.Slice](ctx, c, slicePath, nil)
-	return definitions, explainNoSlice(err)
+	return get[api.Slice](ctx, c, slicePath, nil)
 }
 
 // LoadSlice replaces the Slice definitions.
@@ -22,8 +20,7 @@ func (c *Client) LoadSlice(ctx context.Context, load api.LoadSlice) (api.SliceCh
 	if err := checkText(load.Interfaces...); err != nil {
 		return api.SliceChanged{}, err
 	}
-	changed, err := change[api.SliceChanged](ctx, c, http.MethodPost, slicePath, nil, load)
-	return changed, explainNoSlice(err)
+	return change[api.SliceChanged](ctx, c, http.MethodPost, slicePath, nil, load)
 }
 
 // RemoveSlice removes the Slice definitions. It is not an error if there are none.
@@ -35,16 +32,5 @@ func (c *Client) RemoveSlice(ctx context.Context, remove api.RemoveSlice) (api.S
 	if remove.IfPlan != "" {
 		query.Set("if_plan", remove.IfPlan)
 	}
-	changed, err := change[api.SliceChanged](ctx, c, http.MethodDelete, slicePath, query, nil)
-	return changed, explainNoSlice(err)
-}
-
-func explainNoSlice(err error) error { return explainOlderNode(err, "replicated Slice definitions") }
-
-// explainOlderNode rewords the response of a node that lacks the endpoint of a feature.
-func explainOlderNode(err error, feature string) error {
-	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.NotFound || errors.Is(err, errors.ErrUnsupported) {
-		return errorf(api.Version, "the node runs a release without %s; upgrade floe on all nodes, and try again", feature)
-	}
-	return err
+	return change[api.SliceChanged](ctx, c, http.MethodDelete, slicePath, query, nil)
 }

@@ -21,14 +21,12 @@ func (c *Client) RenewToken(ctx context.Context, req api.Renewal) (api.Token, er
 	if err := checkText(req.Name); err != nil {
 		return api.Token{}, err
 	}
-	t, err := change[api.Token](ctx, c, http.MethodPost, "/v1/tokens/secrets", nil, req)
-	return t, explainOlderNode(err, "the renewal of tokens")
+	return change[api.Token](ctx, c, http.MethodPost, "/v1/tokens/secrets", nil, req)
 }
 
 // RetireSecrets ends all secrets of a token but the newest.
 func (c *Client) RetireSecrets(ctx context.Context, name string) (api.Removed, error) {
-	removed, err := change[api.Removed](ctx, c, http.MethodDelete, "/v1/tokens/secrets", url.Values{"name": {name}}, nil)
-	return removed, explainOlderNode(err, "the renewal of tokens")
+	return change[api.Removed](ctx, c, http.MethodDelete, "/v1/tokens/secrets", url.Values{"name": {name}}, nil)
 }
 
 // Tokens lists the tokens, without their secrets.
@@ -38,7 +36,7 @@ func (c *Client) Tokens(ctx context.Context) ([]api.Token, error) {
 
 // RemovalOptions are the parameters of [Client.RemoveTokenWith] and [Client.RevokeGrantWith].
 type RemovalOptions struct {
-	// AllowWidening permits a removal that widens access. Nodes of v0.14.0 and older refuse it.
+	// AllowWidening permits a removal that widens access.
 	AllowWidening bool
 }
 

@@ -37,10 +37,6 @@ func Collect(ctx context.Context, nodes Nodes, p *access.Permissions, query Quer
 			out.Missing = append(out.Missing, id)
 			continue
 		}
-		if !r.FollowsQuery {
-			r = fromOlderNode(r, p)
-			reports[id] = r
-		}
 		out.Nodes = append(out.Nodes, id)
 		addTotals(&out, r)
 		for _, t := range r.Topics {
@@ -57,34 +53,6 @@ func Collect(ctx context.Context, nodes Nodes, p *access.Permissions, query Quer
 	}
 	out.Endpoints, out.Routes = sumEndpoints(reports), sumRoutes(reports)
 	return out
-}
-
-// fromOlderNode applies the caller's permissions to the report of a node of v0.14.0, and marks what it may have cut.
-func fromOlderNode(r Report, p *access.Permissions) Report {
-	links := 0
-	for _, t := range r.Topics {
-		links += len(t.Links)
-	}
-	all := r.Topics
-	if p != nil {
-		r = Report{}
-	}
-	r.Truncated = len(all) >= api.TopLimit
-	r.Topics = nil
-
-	for _, t := range all {
-		if !p.Allows(access.See, t.Name) {
-			continue
-		}
-		t.Links = visibleLinks(p, t.Links)
-		t.MoreLinks = links >= api.TopLimit
-		r.Topics = append(r.Topics, t)
-		if p != nil {
-			r.Events = sum(r.Events, t.Counts())
-			r.Published += t.Published + t.Arrived
-		}
-	}
-	return r
 }
 
 func addTotals(out *api.Top, r Report) {
@@ -163,15 +131,15 @@ func (s topicSums) complete(ctx context.Context, nodes Nodes, grant *access.Gran
 	lacking, queries := map[string][]string{}, map[string]Query{}
 	for id, r := range reports {
 		lacking[id] = s.leftOutBy(r)
-		if r.FollowsQuery && len(lacking[id]) > 0 {
+		if len(lacking[id]) > 0 {
 			queries[id] = Query{Grant: grant, Only: lacking[id]}
 		}
 	}
 	supplied := nodes.Reports(ctx, queries)
 
 	for _, id := range slices.Sorted(maps.Keys(lacking)) {
-		r := supplied[id]
-		if !r.FollowsQuery {
+		r, responded := supplied[id]
+		if !responded {
 			for _, name := range lacking[id] {
 				s[name].Partial = true
 			}

@@ -22,7 +22,7 @@ import (
 	"floe/transport/http/internal/plan"
 )
 
-// Query is the request for a [Report]. A node of v0.14.0 ignores it.
+// Query is the request for a [Report].
 type Query struct {
 	// Grant is the caller's grant, or nil if it has none. The report then covers only what that grant may see.
 	Grant *access.Grant `json:"grant,omitempty"`
@@ -53,7 +53,7 @@ type Report struct {
 	Published uint64             `json:"published,omitempty"`
 	Subjects  api.SubjectTraffic `json:"subjects,omitzero"`
 	Truncated bool               `json:"truncated,omitempty"`
-	// FollowsQuery is false in the report of a node of v0.14.0.
+	// FollowsQuery is always set. A node of v0.15.0 filters a report without it, and asks its sender for no more.
 	FollowsQuery bool `json:"follows_query,omitempty"`
 }
 

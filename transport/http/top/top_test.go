@@ -40,8 +40,7 @@ func (stalled) Close()                     {}
 type node struct {
 	hub     *delivery.Hub
 	streams *native.Native
-	old     bool // it ignores queries, as v0.14.0 does
-	answers int  // if positive, it responds only so many times
+	answers int // if positive, it responds only so many times
 	asked   int
 }
 
@@ -88,17 +87,7 @@ func (c *cluster) Reports(_ context.Context, queries map[string]top.Query) map[s
 		if n.answers > 0 && n.asked > n.answers {
 			continue
 		}
-		if n.old {
-			q = top.Query{}
-		}
-		r := top.Source{View: c.View(), Hub: n.hub, Streams: n.streams}.Report(q)
-		if n.old {
-			r.FollowsQuery, r.Truncated = false, false
-			for i := range r.Topics {
-				r.Topics[i].MoreLinks = false
-			}
-		}
-		reports[id] = r
+		reports[id] = top.Source{View: c.View(), Hub: n.hub, Streams: n.streams}.Report(q)
 	}
 	return reports
 }
@@ -250,18 +239,16 @@ func TestOnlyTheLargestBacklogsAreListed(t *testing.T) {
 // The sum must not jump when a node begins or ceases to rank a topic among its own busiest.
 func TestATopicHasTheCountersOfNodesThatDoNotListIt(t *testing.T) {
 	for name, row := range map[string]struct {
-		old     bool
 		answers int
 		want    api.TopicTraffic
 	}{
-		"current":         {want: api.TopicTraffic{Name: "z", Published: 10, Recent: 3}},
-		"v0.14.0":         {old: true, want: api.TopicTraffic{Name: "z", Published: 3, Recent: 3, Partial: true}},
+		"responds":        {want: api.TopicTraffic{Name: "z", Published: 10, Recent: 3}},
 		"stops answering": {answers: 1, want: api.TopicTraffic{Name: "z", Published: 3, Recent: 3, Partial: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				c := newCluster(t, many, "n1", "n2")
-				c.nodes["n2"].old, c.nodes["n2"].answers = row.old, row.answers
+				c.nodes["n2"].answers = row.answers
 				c.Must(fsm.CreateTopic{Name: "z"})
 				c.publish("n2", 7, "z")
 				time.Sleep(pause)
@@ -303,37 +290,37 @@ func TestALinkIsListedOnlyWithTheCountersOfAllNodes(t *testing.T) {
 			_, got = c.top(nil, "next")
 			check(t, "links of a named topic", got["next"].Links, want)
 			check(t, "more of a named topic", got["next"].MoreLinks, false)
-
-			c.nodes[order[0]].old = true
-			_, got = c.top(nil)
-			check(t, "links beside v0.14.0", got["next"].Links, want[:2])
 		})
 	}
 }
 
 func TestAGrantSeesOnlyItsTopicsAndLinks(t *testing.T) {
-	for _, old := range []bool{false, true} {
-		virtual.Test(t, func(t *testing.T) {
-			c := newCluster(t, 1, "n1")
-			c.nodes["n1"].old = old
-			c.Must(fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "west/local"}, fsm.Link{From: "a", To: "a"},
-				fsm.Link{From: "a", To: "t0"}, fsm.Link{From: "a", To: "west/local"})
-			for _, name := range []string{"west", "east"} {
-				peer := fsm.Peer{Name: name, ID: name + "-id", Addresses: []string{name + ":7400"}}
-				target := topics.Remote{Identity: topics.Identity{Name: "topic.x", Category: name}, Cluster: peer.ID, Topic: 7}
-				c.Must(fsm.SetCluster{Cluster: peer}, fsm.Link{From: "a", Remote: &target})
-			}
-			c.subscribe("n1", "a")
-			c.subscribe("n1", "t0")
-			c.publish("n1", 1, "a", "t0")
+	virtual.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, "n1")
+		c.Must(fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "west/local"}, fsm.Link{From: "a", To: "a"},
+			fsm.Link{From: "a", To: "t0"}, fsm.Link{From: "a", To: "west/local"})
+		for _, name := range []string{"west", "east"} {
+			peer := fsm.Peer{Name: name, ID: name + "-id", Addresses: []string{name + ":7400"}}
+			target := topics.Remote{Identity: topics.Identity{Name: "topic.x", Category: name}, Cluster: peer.ID, Topic: 7}
+			c.Must(fsm.SetCluster{Cluster: peer}, fsm.Link{From: "a", Remote: &target})
+		}
+		c.subscribe("n1", "a")
+		c.subscribe("n1", "t0")
+		c.publish("n1", 1, "a", "t0")
 
-			got, _ := c.top(access.Grant{Who: "token:a", Subscribe: []string{"a", "west/>"}}.Permissions(), "t0")
-			check(t, "response", got, api.Top{Nodes: []string{"n1"}, Missing: []string{}, Endpoints: []api.EndpointTraffic{}, Routes: []api.RouteTraffic{},
-				Published: 1, Events: api.Counts{Offered: 4, Queued: 4},
-				Topics: []api.TopicTraffic{{Name: "a", Published: 1, Offered: 4, Queued: 4, Recent: 2,
-					Links: []api.LinkTraffic{{To: "a", Forwarded: 1}, {To: "west/x", Remote: "floe west", Forwarded: 1}}}}})
-		})
-	}
+		got, _ := c.top(access.Grant{Who: "token:a", Subscribe: []string{"a", "west/>"}}.Permissions(), "t0")
+		check(t, "response", got, api.Top{Nodes: []string{"n1"}, Missing: []string{}, Endpoints: []api.EndpointTraffic{}, Routes: []api.RouteTraffic{},
+			Published: 1, Events: api.Counts{Offered: 4, Queued: 4},
+			Topics: []api.TopicTraffic{{Name: "a", Published: 1, Offered: 4, Queued: 4, Recent: 2,
+				Links: []api.LinkTraffic{{To: "a", Forwarded: 1}, {To: "west/x", Remote: "floe west", Forwarded: 1}}}}})
+	})
+}
+
+func TestReportTellsANodeOfTheLastReleaseThatItFollowsTheQuery(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		reports := newCluster(t, 1, "n1").Reports(t.Context(), map[string]top.Query{"n1": {}})
+		check(t, "FollowsQuery", reports["n1"].FollowsQuery, true)
+	})
 }
 
 func TestHiddenTopicsDoNotPushOutThoseOfAGrant(t *testing.T) {

@@ -190,7 +190,7 @@ export class Topics {
   counters(f, name) {
     const { rates } = this.page, { inflow, timeline } = rates, over = inflow.get(name);
     if (name === undefined ? !f : !rates.counted(name)) {
-      return [el('p', { class: 'note' }, f?.partial ? 'The counters are unknown, because a node of an older release leaves this topic out.' : 'Loading counters …')];
+      return [el('p', { class: 'note' }, f?.partial ? 'The counters are unknown, because a node has not reported its part.' : 'Loading counters …')];
     }
     return [el('dl', { class: 'facts counters' },
       ...fact('Published', 'incoming', whole(f.published), rate(f.rate)), ...f.arrived ? fact('From outside', 'incoming', whole(f.arrived)) : [],

@@ -13,7 +13,6 @@ import (
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/routing/derive"
-	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
 )
@@ -238,29 +237,6 @@ func TestAppThatRestartsWhileANodeIsOutIsDialed(t *testing.T) {
 
 		const downNode = "10.0.0.9:4561"
 		wantRoute(t, startServed(t, downNode, onHost(t, "kpi", "10.0.0.1")), "a:1")
-	})
-}
-
-func TestEndedAppIsDialedUntilTheClusterHasVersion12(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		g := &fakeNode{Cluster: fakecluster.New(fsm.New(fsm.Config{}))}
-		g.must(t, fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: fsm.Version11})
-		g.StoreConfiguration(g.View().Index+1, configurationOf(1))
-		g.load(t, "mse|100|-1|a:1")
-		m := serve(t, g)
-
-		a := startServed(t, m.address, onHost(t, "kpi", "10.0.0.1"))
-		restartSidecar(t, a)
-		wantChanges(t, g, a)
-		end(a)
-		wantWarning(t, m, "")
-		if slices.ContainsFunc(g.Proposals(), func(p fakecluster.Proposal) bool { return p.Op.Kind() == fsm.KindVacateApps }) {
-			t.Error("the manager has proposed a command that older nodes cannot read")
-		}
-
-		g.must(t, fsm.RaiseVersion{Version: fsm.Version12})
-		time.Sleep(15 * time.Second)
-		wantVacated(t, g, "kpi:4560", kpiAddress)
 	})
 }
 

@@ -129,8 +129,6 @@ func (l *Launch) applyProperty(p iceconfig.Flag) {
 		if l.location, err = iceimport.ParseLocation(p.Value); err != nil {
 			p.From.Mark(iceconfig.Refused, "%v", err)
 		}
-	case SetsFlag(p, "slice"), SetsFlag(p, "slice-interface"):
-		p.From.Mark(iceconfig.Refused, "the cluster keeps its Slice definitions, so remove this property and run floe slice load")
 	case flag == nil || slices.Contains([]string{"icebox", "ice-config", "ice-property"}, flag.Name):
 		p.From.Mark(iceconfig.Refused, "no flag of floe start can be set by this name")
 	case flag.Changed:

@@ -78,7 +78,7 @@ func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.S
 	v := n.cluster.View()
 	survey := func(within time.Duration) delivery.Liveness { return n.surveySubscriber(ctx, topic, s, within) }
 	t := v.Graph.ByID(topic)
-	durable := t != nil && v.MayHaveDurableEvents(t.Name, time.Now().UnixNano())
+	durable := t != nil && v.PolicyOf(t.Name).Durable
 	if t != nil && !durable { // a durable backlog can outlast its policy
 		outlasting, complete := n.counter.OutlastingReceivers(ctx)
 		// A silent node may hold one. That counts only for a new address, which is accepted only if the old one is dead.

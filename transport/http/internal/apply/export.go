@@ -36,11 +36,7 @@ func Export(v *fsm.View, withGrants bool) api.Export {
 	add("rmr.txt", "", rmrLines(v))
 	out.Slice = exportSlice(v)
 	if withGrants {
-		lines := accessLines(v)
-		if v.Version >= fsm.Version12 { // an older node refuses the line
-			lines = append(lines, keepTokensLine(v))
-		}
-		add("access.txt", "", lines)
+		add("access.txt", "", append(accessLines(v), keepTokensLine(v)))
 		if n := len(v.Grants.Policy().Revoked); n > 0 {
 			out.Warnings = append(out.Warnings, "left out, because scripts cannot express it: the revocation of "+
 				api.Plural(n, "certificate")+"; floe access list shows the ids for floe cert revoke")

@@ -53,22 +53,20 @@ func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 	w.wantExport(t, empty.Files)
 }
 
-func TestScriptWithoutKeepLiftsTheLimitOnceTheClusterIsUpgraded(t *testing.T) {
+func TestScriptWithoutKeepLiftsTheLimitOfAnEarlierRelease(t *testing.T) {
 	g := apitest.EmptyGroup()
-	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version11})
+	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version11},
+		fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}, fsm.RaiseVersion{Version: fsm.Version12})
+	if got := g.View().PolicyOf("a").KeepText(); got != "1h" {
+		t.Fatalf("the policy of version 11 keeps for %s", got)
+	}
 	c := apitest.Client{Handler: fakenode.NewServer(floehttp.Config{Cluster: g}).Handler()}
 	script := apitest.Files("policies.txt", "policy set a --durable\n")
-	wantAfterTwoApplies := func(want string) {
-		t.Helper()
-		first, again := c.ApplyFiles(t, script), c.ApplyFiles(t, script)
-		if got := g.View().PolicyOf("a").KeepText(); got != want || again.Index != first.Index {
-			t.Errorf("got %s, want %s; the second apply: %+v", got, want, again)
-		}
-	}
 
-	wantAfterTwoApplies("1h")
-	g.Must(fsm.RaiseVersion{Version: fsm.Version12})
-	wantAfterTwoApplies("unlimited")
+	first, again := c.ApplyFiles(t, script), c.ApplyFiles(t, script)
+	if got := g.View().PolicyOf("a").KeepText(); got != "unlimited" || again.Index != first.Index {
+		t.Errorf("got %s, want unlimited; the second apply: %+v", got, again)
+	}
 }
 
 func TestGraphLargerThanALogEntryIsExportedInFilesThatApply(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
 	"floe/topics/access"
-	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/apply"
 )
@@ -188,16 +187,5 @@ func TestMistypedKeepIsRefused(t *testing.T) {
 		"create a /*\n*/ keep costs a": "a comment joins",
 	} {
 		w.refuses(t, apitest.Files("g", script), want)
-	}
-}
-
-func TestExportKeepsTokensOnceAllNodesKnowThatLine(t *testing.T) {
-	g := apitest.EmptyGroup()
-	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version11})
-	w := newFixture(t, func(c *floehttp.Config) { c.Cluster = g })
-	before := w.exportAsRoot(t, "access.txt")
-	g.Must(fsm.RaiseVersion{Version: fsm.Version12})
-	if after := w.exportAsRoot(t, "access.txt"); after != before+"keep tokens\n" {
-		t.Errorf("before the upgrade: %q; after it: %q", before, after)
 	}
 }

@@ -125,7 +125,7 @@ func (p *applyPlan) sliceOps(d *desiredSlice) ([]fsm.Op, error) {
 		p.sliceRefusal = fmt.Sprintf("the files would replace the Slice definitions, and do not name %s; nothing was changed. "+
 			"Add that to the files, or remove it with --prune --only %s", brief.List(unnamed, brief.Usual), kindSlice)
 	}
-	return []fsm.Op{d.slice.Op()}, checkSliceVersion(p.all)
+	return []fsm.Op{d.slice.Op()}, nil
 }
 
 // unnamedSlice lists the files and interface choices of current that desired lacks. Either may be nil. A file that was only
@@ -145,26 +145,6 @@ func unnamedSlice(current, desired *fsm.Slice) (unnamed []string) {
 		}
 	}
 	return unnamed
-}
-
-// checkSliceVersion names the nodes that keep the cluster from holding definitions.
-func checkSliceVersion(v *fsm.View) error {
-	if v.Version >= fsm.Version12 {
-		return nil
-	}
-
-	var older []string
-	for _, m := range v.Members {
-		if m.Supports < fsm.Version12 {
-			older = append(older, m.ID)
-		}
-	}
-	remedy := "it rises by itself once all nodes run this release"
-	if len(older) > 0 {
-		remedy = "upgrade floe on " + brief.List(older, brief.Usual) + ", and the version rises by itself"
-	}
-	return errorf(api.Version, "Slice definitions need cluster version %d, and the cluster is at %d; nothing was changed. To load them, %s",
-		fsm.Version12, v.Version, remedy)
 }
 
 // SliceLines returns a change of the definitions as the lines of a diff, with its warnings.
@@ -201,11 +181,8 @@ func sliceValue(stored *fsm.Slice) string {
 	return fingerprint(stored)
 }
 
-// exportSlice returns slice.txt and the Slice files. A node of an older cluster could not read them.
+// exportSlice returns slice.txt and the Slice files.
 func exportSlice(v *fsm.View) []api.File {
-	if v.Version < fsm.Version12 {
-		return nil
-	}
 	if v.Slice == nil {
 		return []api.File{api.NewFile("slice.txt", "slice none\n")}
 	}

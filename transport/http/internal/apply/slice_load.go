@@ -42,9 +42,6 @@ func (e Engine) changeSlice(ctx context.Context, next *fsm.Slice, check bool, if
 		return out, nil
 	}
 
-	if err := checkSliceVersion(v); err != nil {
-		return api.SliceChanged{}, err
-	}
 	tried, err := Simulate(v, []fsm.Op{next.Op()})
 	if err != nil {
 		return api.SliceChanged{}, err

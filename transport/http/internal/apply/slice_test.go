@@ -127,21 +127,6 @@ func TestGrantHidesSliceAndForbidsItsChange(t *testing.T) {
 	}
 }
 
-func TestClusterWithAnOlderNodeRefusesSliceAndExportsNone(t *testing.T) {
-	group := apitest.EmptyGroup()
-	group.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version11},
-		fsm.SetMember{Member: fsm.Member{ID: "n1", Supports: fsm.Version12}}, fsm.SetMember{Member: fsm.Member{ID: "n2", Supports: fsm.Version11}})
-	w := newFixture(t, func(c *floehttp.Config) { c.Cluster = group })
-	w.group = group
-
-	w.refusesSlice(t, loadOf(anOperation), api.Version, "upgrade floe on n2,")
-	w.refuses(t, api.ApplyFiles{Files: withSlice(t).export(t)}, "upgrade floe on n2,")
-	w.ApplyFiles(t, apitest.Pruning(apitest.Files("s", "slice none")))
-	if slices.ContainsFunc(w.export(t), func(f api.File) bool { return f.Name == "slice.txt" }) {
-		t.Error("the export has a file that the older node cannot apply")
-	}
-}
-
 func TestExportCarriesSliceToANewCluster(t *testing.T) {
 	from, to := withSlice(t), newFixture(t)
 	export := apitest.Pruning(api.ApplyFiles{Files: from.export(t)})

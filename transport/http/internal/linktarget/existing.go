@@ -69,7 +69,7 @@ func (c ClusterLink) Identity(ctx context.Context, v *fsm.View, probe Probe) (to
 	if old := v.Graph.FindLink(c.From, byInstance); byInstance != byName && old != nil && icelink.Is(old.Remote) {
 		same, err := c.probe(ctx, probe, old)
 		if same {
-			return byInstance, c.checkConversion(v, old)
+			return byInstance, c.checkConversion(old)
 		}
 		if err != nil && c.Replace && namesake == nil {
 			return byName, c.refuseUnverified(old, err)
@@ -87,10 +87,7 @@ func (c ClusterLink) refuseUnverified(old *topics.Link, probeErr error) error {
 }
 
 // checkConversion returns an error unless old, which leads to the target under another name, may be converted.
-func (c ClusterLink) checkConversion(v *fsm.View, old *topics.Link) error {
-	if v.Version < fsm.Version12 { // an older node would not find the converted link by its new name, and add another
-		return c.refuse(api.InUse, old, "which leads to the same topic; finish the upgrade of all nodes, then run `%s`", c.command(c.Peer.Name))
-	}
+func (c ClusterLink) checkConversion(old *topics.Link) error {
 	if !c.Replace {
 		return c.refuse(api.InUse, old, "which leads to the same topic, so events would arrive twice; `%s` converts it", c.command(c.Peer.Name))
 	}

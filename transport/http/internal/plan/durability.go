@@ -19,7 +19,7 @@ const maxLinkWarnings = 10
 
 // mayHaveDurableEvents reports whether a topic was durable before the change, or its backlog still is.
 func (t Transition) mayHaveDurableEvents(topic *topics.Topic) bool {
-	return t.Before.MayHaveDurableEvents(topic.Name, t.Now) || t.Outlasting != nil && t.Outlasting()[topic.ID]
+	return t.Before.PolicyOf(topic.Name).Durable || t.Outlasting != nil && t.Outlasting()[topic.ID]
 }
 
 // weakens reports whether the new policy may discard a queued durable event of a topic that the old one kept. If durability
@@ -53,8 +53,7 @@ func (t Transition) atRisk(ctx context.Context) (all []api.Discarded) {
 			continue
 		}
 		old, next := t.Before.PolicyOf(topic.Name), t.After.PolicyOf(topic.Name)
-		shortensEnded := !old.Durable && next.Durable && t.Before.MayHaveDurableEvents(topic.Name, t.Now+int64(next.Keep))
-		if shortensEnded || t.weakens(topic, old, next) && t.mayHaveDurableEvents(topic) {
+		if t.weakens(topic, old, next) && t.mayHaveDurableEvents(topic) {
 			weakened = append(weakened, backlogs{topic, allReceivers})
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 
-	"floe/fsm"
 	"floe/topics"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
@@ -45,8 +44,8 @@ func (t Transition) Losses(ctx context.Context) (all []api.Loss) {
 	for i, discarded := range t.countEach(ctx, lost) {
 		l := losses[i]
 		l.Discarded = discarded
-		if discarded != nil { // a node of an older release discards its part
-			discarded.SetAside = discarded.Durable && !t.ByName && t.Before.Version >= fsm.Version12
+		if discarded != nil {
+			discarded.SetAside = discarded.Durable && !t.ByName
 		}
 		if len(l.Subscribers)+len(l.Links) > 0 || discarded != nil {
 			all = append(all, l)

@@ -30,8 +30,7 @@ type Transition struct {
 	ByName bool
 	// Pattern identifies a policy that the user has set. Links of its topics get their warning even if it is not new.
 	Pattern string
-	// Now is the time in Unix nanoseconds. It decides whether the backlog of a removed policy is still durable, and which
-	// tokens have expired.
+	// Now is the time in Unix nanoseconds. It decides which tokens have expired.
 	Now int64
 
 	// Certificates maps the principals of the known certificates to their highest roles.

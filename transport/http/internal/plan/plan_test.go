@@ -133,7 +133,7 @@ func harmed(before, after *fsm.View) (events int, durable bool) {
 			if gone {
 				events += int(s.Serial)
 			}
-			if before.MayHaveDurableEvents(t.Name, 0) && gone {
+			if before.PolicyOf(t.Name).Durable && gone {
 				durable = true
 			}
 		}
@@ -335,17 +335,13 @@ func TestLinkWarningsReachPastHealthyLinksAndHideSecretTopics(t *testing.T) {
 	}
 }
 
-func TestBacklogIsSetAsideOnlyIfDurableUnnamedAndAllNodesCan(t *testing.T) {
-	for _, c := range []struct {
-		version                 uint32
-		durable, byName, wanted bool
-	}{
-		{version: fsm.Version12, durable: true, wanted: true},
-		{version: fsm.Version12, durable: true, byName: true},
-		{version: fsm.Version12},
-		{version: fsm.Version11, durable: true},
+func TestBacklogIsSetAsideOnlyIfDurableAndUnnamed(t *testing.T) {
+	for _, c := range []struct{ durable, byName, wanted bool }{
+		{durable: true, wanted: true},
+		{durable: true, byName: true},
+		{},
 	} {
-		ops := []fsm.Op{fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: c.version}, fsm.CreateTopic{Name: "a"}, subscribe("a", "s")}
+		ops := []fsm.Op{initial, fsm.CreateTopic{Name: "a"}, subscribe("a", "s")}
 		if c.durable {
 			ops = append(ops, durable("a"))
 		}

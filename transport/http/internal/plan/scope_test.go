@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"floe/fsm"
-	"floe/scripts/floetest/fakecluster"
 	"floe/topics"
 	"floe/topics/subject"
 	"floe/transport/http/api"
@@ -79,28 +78,6 @@ func TestBacklogThatOutlastsItsPolicyNeedsConsent(t *testing.T) {
 			if p := change.Plan(t.Context()); p.NeedsConsent() != outlasts {
 				t.Errorf("%+v, with a durable backlog %t: %+v", op, outlasts, p)
 			}
-		}
-	}
-}
-
-func TestBelowVersion12ARemovedPolicyNeedsConsentUntilItsKeepEnds(t *testing.T) {
-	initial := initial
-	initial.Version = fsm.Version11
-	g := fakecluster.New(fsm.New(fsm.Config{}))
-	for _, op := range []fsm.Op{initial, fsm.CreateTopic{Name: "a"}, subscribe("a", "s"), durable("a"), fsm.DropPolicy{Pattern: "a"}} {
-		if _, err := g.Commit(op); err != nil {
-			t.Fatal(op, err)
-		}
-	}
-	for _, op := range []fsm.Op{fsm.DestroyTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: time.Second}},
-		fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Keep: time.Second}}} {
-		change := transition(g.View(), after(t, g.View(), op))
-		if p := change.Plan(t.Context()); !p.NeedsConsent() {
-			t.Errorf("%+v within the keep: %+v", op, p)
-		}
-		change.Now = time.Now().Add(2 * time.Hour).UnixNano()
-		if p := change.Plan(t.Context()); p.NeedsConsent() {
-			t.Errorf("%+v after the keep: %+v", op, p)
 		}
 	}
 }

@@ -113,7 +113,7 @@ func planIntoDir(ctx context.Context, c *command.Call, file backupFile, old, con
 
 // downgradeWarnings says if the tokens that a restore keeps need a later release than the backup does.
 func downgradeWarnings(content, restored *fsm.View) []string {
-	if restored.Version <= max(content.Version, fsm.OldestServed) {
+	if restored.Version <= max(content.Version, fsm.OldestRestored) {
 		return nil
 	}
 

@@ -43,23 +43,12 @@ func FlagError(flags *pflag.FlagSet, err error) error {
 	if len(unknown.GetSpecifiedName()) < 2 {
 		return Usagef("%v", err)
 	}
-	if advice := ReplacedSetting(unknown.GetSpecifiedName()); advice != "" && flags.Lookup("bootstrap-expect") != nil {
-		return Usagef("%v%s", err, advice)
-	}
 	var names []string
 	flags.VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
 	given := "--" + unknown.GetSpecifiedName()
 	synonym := func(name string) bool { return slices.Contains(strings.Fields(flagSynonyms[name]), given) }
 	meant := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !synonym(name) })
 	return Usagef("%v%s", err, cmp.Or(Suggestion(meant), DidYouMean(given, slices.Values(names))))
-}
-
-// ReplacedSetting returns the advice, after a semicolon, for a name that is no longer a setting of the node, or else "".
-func ReplacedSetting(name string) string {
-	if name != "slice" && name != "slice-interface" {
-		return ""
-	}
-	return "; the cluster keeps its Slice definitions, so remove this setting and run floe slice load PATH [--interface NAME]"
 }
 
 // flagSynonyms is like commandSynonyms for flags.

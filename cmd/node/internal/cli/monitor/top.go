@@ -20,7 +20,6 @@ import (
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/flagvalue"
-	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
 )
@@ -61,7 +60,6 @@ type topRates struct {
 	Missing   []string       `json:"missing"`
 	Leader    string         `json:"leader"`
 	Problems  []string       `json:"problems"`
-	Warning   string         `json:"warning,omitempty"`
 	Events    rates          `json:"events"`
 	Messages  rates          `json:"messages"`
 	Topics    []topicRate    `json:"topics"`
@@ -187,7 +185,6 @@ func runTop(ctx context.Context, s *command.Session, c *command.Call) error {
 		}
 		r := ratesOf(prev.top, now.top, now.at.Sub(prev.at))
 		r.Leader, r.Problems, r.Backlogs = now.status.Leader, now.status.Problems, backlogsOf(now.status)
-		r.Warning = now.warning()
 		if err := showRates(s, r, int(c.Number("rows")), limit != 1); err != nil {
 			return err
 		}
@@ -201,16 +198,6 @@ type topSample struct {
 	top    api.Top
 	at     time.Time // when top was received
 	status api.Status
-}
-
-// warning returns a notice if the busiest topic may be missing. A node of v0.14.0 lists the topics with the highest totals,
-// and does not set Truncated in its own response. Such a node exists only below cluster version 12.
-func (s topSample) warning() string {
-	isCut := s.top.Truncated || len(s.top.Topics) >= api.TopLimit
-	if !isCut || s.status.ClusterVersion >= fsm.Version12 {
-		return ""
-	}
-	return fmt.Sprintf("a busy topic can be missing until all nodes are upgraded: older ones list only the %d with the highest totals", api.TopLimit)
 }
 
 // takeSample requests the counters and the status concurrently, as each request may wait for an unresponsive node.
@@ -301,9 +288,6 @@ func (r *topRates) write(to io.Writer) {
 	}
 	if more := len(r.Problems) - shownProblems; more > 0 {
 		console.Fprintf(to, "and %d more: floe status lists all\n", more)
-	}
-	if r.Warning != "" {
-		console.Fprintf(to, "warning: %s\n", r.Warning)
 	}
 	fmt.Fprintln(to)
 	w := tabwriter.NewWriter(to, 0, 8, 2, ' ', tabwriter.AlignRight)

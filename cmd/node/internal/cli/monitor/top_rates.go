@@ -59,12 +59,11 @@ func (r *topRates) addTopics(prev, now api.Top, between span) {
 			links[ends{t.Name, l.To, l.Remote}] = l.Forwarded
 		}
 	}
-	complete := !prev.Truncated && (prev.Wide || len(prev.Topics) < api.TopLimit) // a node of v0.14.0 does not set Truncated
 
 	linked := map[string]perSecond{} // by target, the events over links within the cluster
 	for _, t := range now.Topics {
 		was, listed := topics[t.Name]
-		i := between.onlyIf((listed || complete) && !was.Partial && !t.Partial)
+		i := between.onlyIf((listed || !prev.Truncated) && !was.Partial && !t.Partial)
 		r.Topics = append(r.Topics, topicRate{
 			Name: t.Name, Published: i.rate(was.Published, t.Published), Arrived: i.rate(was.Arrived, t.Arrived),
 			Failing: t.Failing, rates: i.rates(was.Counts(), t.Counts()), recent: t.Recent,

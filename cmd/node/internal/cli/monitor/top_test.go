@@ -9,7 +9,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"floe/fsm"
 	"floe/transport/http/api"
 )
 
@@ -63,7 +62,6 @@ func TestARateIsUnknownUnlessBothSamplesHaveTheSameSum(t *testing.T) {
 		"listed":         {was: api.Top{Truncated: true, Topics: linked(2)}, topic: 4, link: 4},
 		"first event":    {topic: 6, link: 6},
 		"not listed":     {was: api.Top{Truncated: true}, topic: unknown, link: unknown},
-		"cut by v0.14.0": {was: api.Top{Topics: make([]api.TopicTraffic, api.TopLimit)}, topic: unknown, link: unknown},
 		"links were cut": {was: api.Top{Topics: []api.TopicTraffic{{Name: "A", MoreLinks: true}}}, topic: 6, link: unknown},
 		"was partial":    {was: api.Top{Topics: []api.TopicTraffic{{Name: "A", Partial: true}}}, topic: unknown, link: unknown},
 		"is partial":     {partial: true, topic: unknown, link: unknown},
@@ -103,27 +101,5 @@ func TestRowsWithUnknownRatesComeBeforeIdleOnes(t *testing.T) {
 	}
 	if text := got.text(); !strings.Contains(text, " -  type 7") || !strings.Contains(text, " 0.0  type 0") {
 		t.Errorf("got:\n%s", text)
-	}
-}
-
-func TestTopWarnsOnlyIfAnOlderNodeCanOmitABusyTopic(t *testing.T) {
-	full := make([]api.TopicTraffic, api.TopLimit)
-	for name, row := range map[string]struct {
-		top     api.Top
-		version uint32
-		warns   bool
-	}{
-		"an older node responds":    {top: api.Top{Topics: full}, version: fsm.Version9, warns: true},
-		"an upgraded node responds": {top: api.Top{Truncated: true}, version: fsm.Version11, warns: true},
-		"fewer topics":              {top: api.Top{Topics: full[1:]}, version: fsm.Version11},
-		"all nodes are upgraded":    {top: api.Top{Topics: full, Truncated: true}, version: fsm.Version12},
-	} {
-		sample := topSample{top: row.top}
-		sample.status.ClusterVersion = row.version
-
-		r := topRates{Warning: sample.warning()}
-		if text := r.text(); strings.Contains(text, "warning: a busy topic can be missing") != row.warns {
-			t.Errorf("%s: got\n%s", name, text)
-		}
 	}
 }

@@ -60,10 +60,6 @@ func unknownEnv(std command.Process) (names, hints []string) {
 	for _, variable := range slices.Sorted(slices.Values(std.Environ)) {
 		name, _, _ := strings.Cut(variable, "=")
 		word, is := strings.CutPrefix(name, envPrefix)
-		if advice := command.ReplacedSetting(strings.ToLower(strings.ReplaceAll(word, "_", "-"))); is && advice != "" {
-			names, hints = append(names, name), append(hints, advice)
-			continue
-		}
 		if !is || known[word] || kubernetesEnv.MatchString(name) || testEnv.MatchString(name) {
 			continue
 		}
@@ -246,8 +242,6 @@ func parseSettings(std command.Process, path string, b []byte) *settingsFile {
 			file.arrays[key] = items
 		}
 		switch {
-		case command.ReplacedSetting(key) != "":
-			err = fmt.Errorf("unknown key %q%s", key, command.ReplacedSetting(key))
 		case known[key] == nil:
 			err = fmt.Errorf("unknown key %q%s", key, keyHint(key, raw[key], maps.Keys(known)))
 		case err != nil:

@@ -82,9 +82,6 @@ func TestUnknownEnvironmentVariablesAreReported(t *testing.T) {
 	if want := []string{"FLOE_ADR", "FLOE_QUEUE_EVENT", "FLOE_SOMETHING_ELSE"}; !slices.Equal(names, want) || near[0] != "; did you mean FLOE_ADDR?" || near[1] != "; did you mean FLOE_QUEUE_EVENTS?" || near[2] != "" {
 		t.Errorf("got %q, %q", names, near)
 	}
-	if _, hints := unknownEnv(clitest.Process("FLOE_SLICE=x")); len(hints) != 1 || !strings.Contains(hints[0], "floe slice load") {
-		t.Errorf("a former setting of the node has the hints %q", hints)
-	}
 	_, _, errs := clitest.RunCancelled(t, map[string]string{"FLOE_ADR": "h:1", "FLOE_SOMETHING_ELSE": "1"}, "topics")
 	if want := "warning: FLOE_ADR: ignoring an unknown environment variable; did you mean FLOE_ADDR?\n"; !strings.HasPrefix(errs, want) || strings.Contains(errs, "SOMETHING") {
 		t.Errorf("got %q", errs)

@@ -42,7 +42,7 @@ func (k *Keeper) spareWaiting(v *fsm.View, all certified, seen lapses, end fsm.E
 	presentSince := k.Presence.Since()
 	for _, s := range all.lapsed(end) {
 		topic := all.topicOf[s]
-		if !end.Ends(v, topic, s) || !isWaiting(v, topic, s, seen.waited(s, presentSince)) {
+		if !end.Ends(v, topic, s) || !isWaiting(v, topic, seen.waited(s, presentSince)) {
 			continue
 		}
 
@@ -57,11 +57,8 @@ func (k *Keeper) spareWaiting(v *fsm.View, all certified, seen lapses, end fsm.E
 }
 
 // isWaiting reports whether a lapsed subscription may still be renewed after it has waited for that long.
-func isWaiting(v *fsm.View, topic string, s *topics.Subscription, waited time.Duration) bool {
-	if v.PolicyOf(topic).Durable {
-		return waited < v.GraceOf(topic)
-	}
-	return v.EndedPolicyProtects(topic, s.Serial)
+func isWaiting(v *fsm.View, topic string, waited time.Duration) bool {
+	return v.PolicyOf(topic).Durable && waited < v.GraceOf(topic)
 }
 
 func (k *Keeper) isInCAFile(authority string) bool { return !k.Ice.TrustedUntil(authority).IsZero() }

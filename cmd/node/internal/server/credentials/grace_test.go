@@ -150,18 +150,6 @@ func TestWaitingSubscriptionOutlastsTheRemovalOfOthers(t *testing.T) {
 	})
 }
 
-func TestSubscriptionOfAnEndedPolicyWaitsOnlyUntilTheClusterIsUpgraded(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		s := startSiteAt(t, fsm.Version11).makeDurable()
-		s.CommitAt(time.Now().Add(-week), fsm.DropPolicy{Pattern: "t"})
-		s.setCredentials(s.expiredCredential(week))
-		s.after(2*testKeep, "withheld")
-
-		s.do(fsm.RaiseVersion{Version: fsm.Version12})
-		s.after(time.Second, "removed")
-	})
-}
-
 func TestAbsenceOfTheNodesDoesNotCountTowardsKeep(t *testing.T) {
 	absence.Each(t, func(t *testing.T, away *absence.Node) {
 		s := startDurableSite(t, func(_ *node, k *Keeper) { k.Presence = away.Watch })

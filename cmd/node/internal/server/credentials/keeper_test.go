@@ -80,13 +80,9 @@ func (s *site) dial(context.Context, string, string) (net.Conn, error) {
 }
 
 func startSite(t *testing.T, changes ...func(*node, *Keeper)) *site {
-	return startSiteAt(t, fsm.ProgramVersion, changes...)
-}
-
-func startSiteAt(t *testing.T, version uint32, changes ...func(*node, *Keeper)) *site {
 	s := &site{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t, nodes: map[string]*node{},
 		ca: testca.New(t, "demo"), other: testca.New(t, "demo")}
-	s.do(fsm.Init{ClusterID: "c", Version: version})
+	s.do(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion})
 	s.do(fsm.CreateTopic{Name: "t"})
 	s.StoreConfiguration(s.View().Index+1, raft.Configuration{Servers: []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}})
 	var running sync.WaitGroup

@@ -16,7 +16,7 @@ var countMethod = peercall.Method[selection, int]{
 	Name: "backlog.count", Timeout: 500 * time.Millisecond, DownTimeout: 50 * time.Millisecond,
 }
 
-// outlastingMethod calls a member's delivery.Hub.Outlasting. Nodes below cluster version 12 may refuse it as unknown.
+// outlastingMethod calls a member's delivery.Hub.Outlasting.
 var outlastingMethod = peercall.Method[peercall.None, map[uint64]topics.ID]{
 	Name: "backlog.outlasting", Timeout: countMethod.Timeout, DownTimeout: countMethod.DownTimeout,
 }
@@ -81,7 +81,7 @@ func (c *Counter) Queued(ctx context.Context, t *topics.Topic, serial uint64) *a
 	}
 	d.Uncounted = slices.Sorted(maps.Keys(failed))
 	// A node may have stored events since it last responded.
-	durable := c.Peers.View().MayHaveDurableEvents(t.Name, time.Now().UnixNano())
+	durable := c.Peers.View().PolicyOf(t.Name).Durable
 	suspected := slices.ContainsFunc(d.Uncounted, func(node string) bool { return durable || c.HadBacklog(node) })
 	if d.Events == 0 && !suspected {
 		return nil

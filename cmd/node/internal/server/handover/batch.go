@@ -20,8 +20,8 @@ type wireParcel struct {
 	Shares  []wireShare   `codec:"s"`
 	Durable bool          `codec:"d,omitempty"`
 	Keep    time.Duration `codec:"k,omitempty"`
-	Retry   time.Duration `codec:"r,omitempty"` // only policies of cluster version 7 have one
-	// Sent is when the upload began, by the clock of the events' times. v0.13.0 and older send none, and ignore it.
+	Retry   time.Duration `codec:"r,omitempty"`
+	// Sent is when the upload began, by the clock of the events' times.
 	Sent int64 `codec:"w,omitempty"`
 }
 
@@ -33,11 +33,10 @@ type wireEvent struct {
 }
 
 type wireShare struct {
-	Serial uint64 `codec:"s"`
-	Label  []byte `codec:"l"`
-	From   int    `codec:"f"`
-	To     int    `codec:"t"`
-	// v0.14.0 and older send none of these, and ignore them.
+	Serial   uint64 `codec:"s"`
+	Label    []byte `codec:"l"`
+	From     int    `codec:"f"`
+	To       int    `codec:"t"`
 	NameSize int    `codec:"n,omitempty"`
 	Index    uint64 `codec:"i,omitempty"`
 	Link     bool   `codec:"k,omitempty"`
@@ -79,10 +78,7 @@ func decode(data []byte, began time.Time) (parcels []delivery.Parcel, err error)
 		return nil, fmt.Errorf("decode the batch: %w", err)
 	}
 	for _, w := range all {
-		var clockDifference int64
-		if w.Sent != 0 {
-			clockDifference = began.UnixNano() - w.Sent
-		}
+		clockDifference := began.UnixNano() - w.Sent
 
 		p := delivery.Parcel{Cluster: w.Cluster, Topic: w.Topic, Durable: w.Durable, Keep: w.Keep, Retry: w.Retry}
 		for _, e := range w.Events {

@@ -32,23 +32,3 @@ func TestEventsKeepTheirAgeBetweenDifferentClocks(t *testing.T) {
 		})
 	}
 }
-
-// olderParcel has some of the fields that v0.13.0 knows.
-type olderParcel struct {
-	Events []wireEvent `codec:"e"`
-}
-
-func TestTimesAreUnchangedBesideAnOlderNode(t *testing.T) {
-	var older []olderParcel
-	if err := unpack(encode(sampleBatch(), time.Now()), &older); err != nil {
-		t.Fatal(err)
-	}
-
-	got, err := decode(pack(older), time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if want := sampleBatch()[0].Times; !slices.Equal(got[0].Times, want) {
-		t.Errorf("the times are %v, want %v", got[0].Times, want)
-	}
-}

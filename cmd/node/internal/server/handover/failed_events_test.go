@@ -3,8 +3,6 @@ package handover
 import (
 	"strings"
 	"testing"
-
-	"floe/fsm"
 )
 
 func (n *node) FailedEvents() (events int) {
@@ -38,26 +36,6 @@ func TestFailedEventsCountAsDurableUntilAMemberHasThem(t *testing.T) {
 		w.b.diskErr = nil
 		if h := w.give(t.Context()); h.Remaining != 0 || h.Moved != 3 || len(h.To) != 1 || w.b.failed != 3 {
 			t.Errorf("%+v; b has %d", h, w.b.failed)
-		}
-	})
-}
-
-func (n *node) OrphanedEvents() (events int) {
-	n.locked(func() { events = n.orphaned })
-	return events
-}
-
-func TestOrphansGoOnlyToAMemberThatKeepsThem(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.g.orphaned = 1
-		w.view.Members = []fsm.Member{{ID: "a", Supports: fsm.Version11}, {ID: "b", Supports: fsm.Version11}}
-		if h := w.give(t.Context()); h.Remaining != backlog || !strings.Contains(h.Reason, "would discard") {
-			t.Errorf("with old members: %+v", h)
-		}
-
-		w.view.Members[1].Supports = fsm.Version12
-		if h := w.give(t.Context()); h.Remaining != 0 || len(w.b.events) != backlog {
-			t.Errorf("with a new member: %+v", h)
 		}
 	})
 }

@@ -44,7 +44,6 @@ type node struct {
 	peeked, inFlight int
 	pauses, passed   int
 	failed           int    // events that are set aside
-	orphaned         int    // the part of events whose receivers are gone
 	olderFrom        string // the giver whose events go first
 	older            int    // their number
 	held, durable    bool

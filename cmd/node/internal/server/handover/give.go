@@ -13,7 +13,6 @@ import (
 
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 )
@@ -168,12 +167,9 @@ func (g *giver) settle(ctx context.Context) (waiting, inFlight int) {
 func (g *giver) choose(ctx context.Context, size int) error {
 	var members []string
 	refusals := map[string]string{}
-	v, hasOrphans := g.config.Cluster.View(), g.config.Store.OrphanedEvents() > 0
-	for _, s := range v.Servers {
-		switch member, _ := v.Member(s.ID); {
+	for _, s := range g.config.Cluster.View().Servers {
+		switch {
 		case s.ID == g.config.Cluster.ID():
-		case hasOrphans && member.Supports < fsm.Version12:
-			refusals[s.ID] = "its release would discard the backlogs that are set aside; upgrade it, or see floe failed list"
 		case g.failures[s.ID] > 1:
 			refusals[s.ID] = "it failed during the hand-over"
 		default:

@@ -53,7 +53,6 @@ type Store interface {
 	Release(ctx context.Context) error
 	PutBack()
 	Adopt(ctx context.Context, parcels []delivery.Parcel) (gone int, err error)
-	OrphanedEvents() int
 	FailedEvents() int
 	GiveFailed(send func(name string, lines []byte) error) (events int, err error)
 	AdoptFailed(name string, lines []byte) error
