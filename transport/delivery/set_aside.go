@@ -209,7 +209,12 @@ func (r *Receiver) record(e failedEvent) ([]byte, error) {
 	if r.hub.config.Record == nil {
 		return nil, errNoRecord
 	}
-	return r.hub.config.Record(r.name, Recipient{Identity: r.id, Link: r.link}, e.arrived, ev.Parts()), nil
+
+	line := r.hub.config.Record(r.name, Recipient{Identity: r.id, Link: r.link}, e.arrived, ev.Parts())
+	if line == nil {
+		return nil, errNoRecord
+	}
+	return line, nil
 }
 
 // removeFailed removes an event in flight from the backlog, and counts it. r.mu must be held.
