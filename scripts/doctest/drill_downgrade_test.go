@@ -59,7 +59,7 @@ func (d *drill) downgradeIceBox(dirs []string) {
 	upgrade()
 	d.runLines(stopAll)
 	for _, dir := range dirs {
-		d.run("old/" + section(dir).quote("floe restore floe.backup --data db/floe --with-access --yes"))
+		d.run(section(dir).quote("floe restore floe.backup --data db/floe --yes"))
 	}
 	restart(older)
 	d.check("downgrade by a restore", outage)
