@@ -258,15 +258,12 @@ func countSubscriptions(v *fsm.View) (n int) {
 func readBackup(r *http.Request) (header backup.Header, content []byte, err error) {
 	var file bytes.Buffer
 	collector := &httpguard.Collector{Into: &file, Length: r.ContentLength}
-	defer collector.Close()
 	body, err := httpguard.Limit(r, int64(fsm.MaxBackup+backup.Overhead))
 	if err == nil {
 		_, _, err = backup.Copy(collector, body)
 	}
 	if err == nil {
-		err = collector.Flush()
-	}
-	if err == nil {
+		collector.Flush()
 		header, content, err = backup.Content(file.Bytes())
 	}
 	err = bodyError(err)

@@ -25,7 +25,6 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request, into any) erro
 	from := http.MaxBytesReader(w, r.Body, maxBody)
 	var text bytes.Buffer
 	collector := &httpguard.Collector{Into: &text, Length: r.ContentLength}
-	defer collector.Close()
 	n, err := io.Copy(collector, io.LimitReader(from, smallBody))
 	if err == nil && n == smallBody {
 		var free func()
@@ -42,9 +41,7 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request, into any) erro
 		}
 		return statusErrorf(http.StatusBadRequest, "read the body: %v", err)
 	}
-	if err := collector.Flush(); err != nil {
-		return err
-	}
+	collector.Flush()
 	if err := checkItems(text.Bytes()); err != nil {
 		return err
 	}

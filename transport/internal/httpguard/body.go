@@ -47,9 +47,7 @@ const (
 func (c *Collector) Write(p []byte) (int, error) {
 	c.size += len(p)
 	if c.Length > 0 && int64(c.size) >= c.Length/8 {
-		if err := c.Flush(); err != nil {
-			return 0, err
-		}
+		c.Flush()
 		return c.Into.Write(p)
 	}
 
@@ -63,9 +61,9 @@ func (c *Collector) Write(p []byte) (int, error) {
 }
 
 // Flush moves the held pieces to the Buffer. Call it once the body is complete.
-func (c *Collector) Flush() error {
+func (c *Collector) Flush() {
 	if c.grown {
-		return nil
+		return
 	}
 
 	size := max(c.size, int(c.Length))
@@ -77,11 +75,7 @@ func (c *Collector) Flush() error {
 		_, _ = c.Into.Write(p) // writing to a Buffer cannot fail
 	}
 	c.pieces = nil
-	return nil
 }
-
-// Close drops the pieces that have not been flushed.
-func (c *Collector) Close() { c.pieces = nil }
 
 // Reclaim runs the garbage collector after a body of a large size. Otherwise the heap would grow to twice the size
 // of the previous body and its copies.
@@ -98,7 +92,6 @@ func Read(into Buffer, r *http.Request, limit int64) error {
 		return err
 	}
 	c := &Collector{Into: into, Length: r.ContentLength}
-	defer c.Close()
 	size := int64(4 << 10)
 	if r.ContentLength > 0 {
 		size = min(r.ContentLength, 32<<10)
@@ -106,7 +99,8 @@ func Read(into Buffer, r *http.Request, limit int64) error {
 	if _, err := io.CopyBuffer(c, body, make([]byte, size)); err != nil {
 		return err
 	}
-	return c.Flush()
+	c.Flush()
+	return nil
 }
 
 // Shape measures the structure of a JSON text, because a decoded item uses many times more memory than its text.
