@@ -25,7 +25,7 @@ const (
 )
 
 // AccessSource records that a restore into the running cluster has taken the access of another cluster's backup. It needs
-// [Version13]. A restore into stopped nodes records that in [Restoration].
+// [Version13]. A restore into stopped nodes records that in [Restoration], and here only if the access has branched.
 type AccessSource struct {
 	// Cluster is the id of the backup's cluster, and Date dates the access in that cluster's history.
 	Cluster string  `codec:"c"`

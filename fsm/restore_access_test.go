@@ -191,6 +191,12 @@ func TestClusterThatWasRestoredWhileRunningKnowsTheLineageOfItsAccess(t *testing
 			t.Errorf("got %v, want %v", err, fsm.ErrTwoAccesses)
 		}
 		wantEqual(t, "lineage to an older backup", n.View().LineageTo(older.View()), fsm.Continues)
+
+		stopped, err := older.View().Restored(n.View(), fsm.CommitRestore{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantEqual(t, "lineage after a restore into its directory", bootstrappedFrom(t, stopped).View().LineageTo(newer.View()), fsm.Apart)
 	})
 
 	t.Run("a join token is no change", func(t *testing.T) {

@@ -30,6 +30,8 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 		d.Grants = nil
 		// Narrowed stays zero: the node knows of no withdrawal that a cluster restored from this backup could lack.
 		d.Restoration.Kept = v.accessDate()
+	} else if source := old.accessFrom(v.ClusterID); source.Branched && d.Version >= Version13 {
+		d.AccessSource = source // Kept alone would pass it off as a state of the backup's cluster
 	}
 	d.Version = max(d.Version, versionOfTokens(d.Tokens...))
 	d.at = d.Index + d.Shift

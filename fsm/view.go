@@ -65,7 +65,7 @@ type View struct {
 	FromBackup string
 	// Restoration is zero unless FromBackup is set.
 	Restoration Restoration
-	// AccessSource is zero unless a restore into the running cluster has brought access from another cluster.
+	// AccessSource is zero unless a restore has brought access from another cluster.
 	AccessSource AccessSource
 
 	automaticChanges uint64 // how many of UserChanges had Command.Automatic
