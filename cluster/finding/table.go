@@ -128,8 +128,8 @@ var table = []Entry{
 	},
 	{
 		Code:    Reload,
-		Meaning: "A reload found a configuration that admits fewer clients, which only a start applies, or one with invalid or contradictory settings.",
-		Risk:    "The node serves clients that its configuration refuses, or its next start fails.",
+		Meaning: "A reload found a change of who is admitted, which only a start applies, or invalid or contradictory settings.",
+		Risk:    "The node admits other clients than its configuration does, or its next start fails.",
 		Remedy:  "Run `floe status`, which names the setting. Restart the node, or correct the file and reload.",
 	},
 	{

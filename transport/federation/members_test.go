@@ -343,7 +343,7 @@ func TestReplacementListsAFewMissingTopicsAndIgnoresLocalLinks(t *testing.T) {
 		}
 		west.replica("E2", "e1").start("e1", plain)
 		_, err := west.start("w1", plain).Replacement(t.Context(), fsm.Peer{Name: "east", ID: "E2", Addresses: []string{"e1:1"}})
-		if want := `: "0", "1", "2", "3", "4", and 2 more; nothing was changed`; !strings.Contains(fmt.Sprint(err), want) {
+		if want := `: "0", "1", "2", "3", "4" and 2 more; nothing was changed`; !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("error = %v, want %s", err, want)
 		}
 	})

@@ -177,7 +177,7 @@ func TestCheckNamesTheReceiversThatNeedALocator(t *testing.T) {
 	l := launchOnLoopback(t)
 	store(t, l, "a", "I/topic.a@Own", "I/topic.b@Far", "O/topic.c@Far", "I/s@A", "r@A", "q@A", "p@A", "direct:tcp -h 127.0.0.1 -p 1")
 	must(t, l.CheckData(t.Context()))
-	if got := fmt.Sprint(l.Undeliverable); !strings.Contains(got, `"I/topic.b" of topic "a", and 1 more: `) {
+	if got := fmt.Sprint(l.Undeliverable); !strings.Contains(got, `"I/topic.b" of topic "a" and 1 more: `) {
 		t.Errorf("got %s", got)
 	}
 	l.Config.IceLocator = "L:tcp -h 127.0.0.1 -p 1"
