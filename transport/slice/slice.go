@@ -54,12 +54,13 @@ func load(paths []string) (*Definitions, *sources, error) {
 			names = append(names, name)
 		}
 		files = append(files, found...)
-		src.dirs = append(src.dirs, dir)
+		src.named = append(src.named, dir)
 	}
 	for _, file := range files {
-		src.dirs = append(src.dirs, filepath.Dir(file))
+		src.subdirs = append(src.subdirs, filepath.Dir(file))
 	}
-	src.dirs = slices.Compact(src.dirs)
+	src.named = slices.Compact(src.named)
+	src.subdirs = slices.Compact(src.subdirs)
 
 	defs := newDefinitions()
 	for i, path := range files {
