@@ -242,9 +242,9 @@ func TestArgsAreEncodedOrRefused(t *testing.T) {
 	w, fake := withSlice(t)
 	for _, path := range []string{"/v1/events", "/v1/events/lines"} {
 		for fields, want := range map[string]string{
-			`"topic":"A","operation":"say","args":{"text":"x"},"mode":0`:           "0800000001010178 true 2 map[]",
-			`"subject":"b.c","operation":"say","args":{"other":"x"},"cost":0`:      "0800000001010178 true 0 map[cost:0]",
-			`"topic":"A","operation":"say","args":{"text":"x"},"data":"","mode":1`: " false 1 map[]",
+			`"topic":"A","operation":"say","args":{"text":"x"},"mode":0`:      "0800000001010178 true 2 map[]",
+			`"subject":"b.c","operation":"say","args":{"other":"x"},"cost":0`: "0800000001010178 true 0 map[cost:0]",
+			`"topic":"A","operation":"say","args":null,"data":"","mode":1`:    " false 1 map[]",
 		} {
 			fake.published = nil
 			if status, body, _ := w.Do(t, "POST", path, "{"+fields+"}"); status != 200 {
@@ -264,6 +264,9 @@ func TestArgsAreEncodedOrRefused(t *testing.T) {
 			`"topic":"A","operation":"say","args":{"text":1}`:                                        {api.BadRequest, "text: expected"},
 			`"topic":"A","operation":"say","args":null`:                                              {api.BadRequest, "an object"},
 			`"topic":"A","operation":"say","args":{"text":"x"},"as_string":true`:                     {api.BadRequest, "mutually exclusive"},
+			`"topic":"A","operation":"say","args":{"text":"x"},"data":"b2xk"`:                        {api.BadRequest, "excludes"},
+			`"topic":"A","operation":"say","args":{"text":"x"},"data":""`:                            {api.BadRequest, "excludes"},
+			`"topic":"A","operation":"say","args":{"text":"x"},"text":"old"`:                         {api.BadRequest, "excludes"},
 			`"subject":"$FLOE.JSON.A","text":"{}"`:                                                   {api.BadRequest, "for NATS clients"},
 			`"topic":"A","operation":"wide","args":{"all":[0` + strings.Repeat(",0", 140_000) + "]}": {api.TooLarge, "wide"},
 		} {

@@ -104,8 +104,14 @@ func (s *eventService) normalize(event *api.Publish) error {
 		return err
 	}
 
-	if event.Args == nil || event.Data != nil { // a line of floe sub --slice has both
+	if event.Args == nil {
 		return nil
+	}
+	if event.Data != nil {
+		if string(event.Args) == "null" {
+			return nil
+		}
+		return errorf(api.BadRequest, `"args" excludes "data" and "text"; delete the one that is not to be published`)
 	}
 	if event.AsString {
 		return errorf(api.BadRequest, `"args" and "as_string" are mutually exclusive`)

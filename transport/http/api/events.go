@@ -24,7 +24,7 @@ type Publish struct {
 	Data     []byte `json:"data,omitempty"`
 	AsString bool   `json:"as_string,omitempty"`
 	// Args, in place of Data, holds the parameters of Operation as a JSON object. The node encodes them by the cluster's
-	// Slice definitions, which also decide the mode. It is ignored if the event has a payload.
+	// Slice definitions, which also decide the mode. It excludes Data and Text.
 	Args json.RawMessage `json:"args,omitempty"`
 	// Encapsulation is true if Data is a complete Ice encapsulation, which subscribers receive unchanged.
 	Encapsulation bool `json:"encapsulation,omitempty"`
