@@ -31,7 +31,8 @@ most 1 MiB. A directory stands for the *.ice files in and below it. Earlier file
 and --interface choices that are not given again are removed.
 
 The command lists what it adds (+), changes (~) and removes (-). On a terminal, it
-asks first if events that can be converted now may then fail.`,
+asks first if events that can be converted now may then fail. If such a load also
+removes a file or a choice, a script needs --yes.`,
 			Flags: func(f *pflag.FlagSet) {
 				command.AddPlanFlags(f)
 				f.Var(&flagvalue.Repeated{Kind: "names"}, "interface",
@@ -60,21 +61,39 @@ func runSliceLoad(ctx context.Context, s *command.Session, c *command.Call) erro
 	}
 
 	req := api.LoadSlice{Files: http.SliceFiles(stored, ""), Interfaces: stored.Interfaces}
-	return runSliceChange(s, c, "no change: these definitions are loaded", func(check bool, ifPlan string) (api.SliceChanged, error) {
+	send := func(check bool, ifPlan string) (api.SliceChanged, error) {
 		req.Check = check
 		req.IfPlan = ifPlan
 		return s.Client.LoadSlice(ctx, req)
-	})
+	}
+
+	flow := sliceFlow(s, "no change: these definitions are loaded", send, consentToLoad)
+	flow.AlwaysPlans = !c.Bool("yes")
+	return s.RunFlow(c, flow)
+}
+
+// consentToLoad also stops a script if the load takes away what it does not name, such as another team's files.
+func consentToLoad(planned api.SliceChanged) command.Consent {
+	isFileOrChoice := func(item string) bool {
+		return strings.HasPrefix(item, "file ") || strings.HasPrefix(item, "interface ")
+	}
+	if planned.Breaks && slices.ContainsFunc(planned.Removed, isFileOrChoice) {
+		return command.AskAlways
+	}
+	return command.AskIf(planned.Breaks)
 }
 
 func runSliceRemove(ctx context.Context, s *command.Session, c *command.Call) error {
-	return runSliceChange(s, c, "no change: there are no Slice definitions", func(check bool, ifPlan string) (api.SliceChanged, error) {
+	send := func(check bool, ifPlan string) (api.SliceChanged, error) {
 		return s.Client.RemoveSlice(ctx, api.RemoveSlice{Check: check, IfPlan: ifPlan})
-	})
+	}
+	consent := func(planned api.SliceChanged) command.Consent { return command.AskIf(planned.Breaks) }
+	return s.RunFlow(c, sliceFlow(s, "no change: there are no Slice definitions", send, consent))
 }
 
-// runSliceChange makes the change that send requests. unchanged is the output if nothing differs.
-func runSliceChange(s *command.Session, c *command.Call, unchanged string, send func(check bool, ifPlan string) (api.SliceChanged, error)) error {
+// sliceFlow makes the change that send requests. unchanged is the output if nothing differs.
+func sliceFlow(s *command.Session, unchanged string, send func(check bool, ifPlan string) (api.SliceChanged, error),
+	consent func(api.SliceChanged) command.Consent) command.Flow {
 	show := func(s *command.Session, changed api.SliceChanged) {
 		if len(changed.Added)+len(changed.Changed)+len(changed.Removed) == 0 {
 			s.Linef("%s", unchanged)
@@ -87,7 +106,7 @@ func runSliceChange(s *command.Session, c *command.Call, unchanged string, send 
 	var planned api.SliceChanged
 	plan := func() (_ command.Preview, err error) {
 		planned, err = send(true, "")
-		return command.Preview{Value: planned, Consent: command.AskIf(planned.Breaks), Show: func(s *command.Session) {
+		return command.Preview{Value: planned, Consent: consent(planned), Show: func(s *command.Session) {
 			show(s, planned)
 			s.PrintWarnings(planned.Warnings)
 		}}, err
@@ -106,7 +125,7 @@ func runSliceChange(s *command.Session, c *command.Call, unchanged string, send 
 		defer s.PrintWarnings(done.Warnings)
 		return s.Print(done, func() { show(s, done) })
 	}
-	return s.RunFlow(c, command.Flow{Plan: plan, Commit: commit})
+	return command.Flow{Plan: plan, Commit: commit}
 }
 
 func runSliceShow(ctx context.Context, s *command.Session, c *command.Call) error {
