@@ -1,39 +1,22 @@
 package typed
 
-import (
-	"bytes"
-	"hash/maphash"
-	"sync"
+import "sync"
 
-	"floe/transport/slice"
-)
-
-// Subscribers drift apart by what their sockets hold, so the small cache has room for more than that.
 const (
-	ringBytes = 8 << 20
-	ringSlots = 1 << 14
+	// Subscribers drift apart by what their sockets hold, so the ring of small results has room for more than that.
+	smallBytes = 8 << 20
+	smallSlots = 1 << 14
 
 	// An event below tinyEvent bytes is converted faster than it is found.
 	tinyEvent = 128
 )
 
-// smallCache holds the JSON of the latest small events, for their other subscribers. Its entries lie in a ring, so that
-// storing one allocates nothing. It is safe for concurrent use, and no subscriber waits for it: converting is about as quick.
+// smallCache converts a small event once for all of its subscribers. It is safe for concurrent use.
 type smallCache struct {
-	mu    sync.Mutex
-	ring  []byte // nil before the first entry
-	end   uint64 // the number of bytes that the ring has advanced
-	slots []ringEntry
+	ring ring
+	// converting has a lock for each event, by its hash. A subscriber waits for the result that another is producing.
+	converting [256]sync.Mutex
 }
-
-// ringEntry locates an event's operation, its encapsulation and its JSON, which follow each other in the ring.
-type ringEntry struct {
-	definitions             *slice.Definitions
-	start                   uint64
-	operation, encaps, json uint32 // their lengths
-}
-
-var slotSeed = maphash.MakeSeed()
 
 // appendJSON converts an event, unless the cache has the result. It fails with ErrTooLarge above smallJSON.
 func (c *smallCache) appendJSON(dst []byte, ev *event) ([]byte, error) {
@@ -41,67 +24,18 @@ func (c *smallCache) appendJSON(dst []byte, ev *event) ([]byte, error) {
 		return ev.appendJSON(dst, smallJSON)
 	}
 
-	slot := maphash.Bytes(slotSeed, ev.encaps) % ringSlots
-	if out, found := c.appendStored(dst, slot, ev); found {
-		return out, nil
+	hash := ev.hash()
+	lock := &c.converting[hash%uint64(len(c.converting))]
+	lock.Lock()
+	defer lock.Unlock()
+
+	if e, found := c.ring.find(hash, ev); found {
+		if out, found := c.ring.appendJSON(dst, &e, 0, e.json); found {
+			return out, e.err
+		}
 	}
 
 	out, err := ev.appendJSON(dst, smallJSON)
-	if err != nil {
-		return dst, err
-	}
-	c.store(slot, ev, out[len(dst):])
-	return out, nil
-}
-
-func (c *smallCache) appendStored(dst []byte, slot uint64, ev *event) (_ []byte, found bool) {
-	if !c.mu.TryLock() {
-		return dst, false
-	}
-	defer c.mu.Unlock()
-	if c.ring == nil {
-		return dst, false
-	}
-
-	e := &c.slots[slot]
-	if overwritten := c.end-e.start > ringBytes; overwritten || e.definitions != ev.definitions {
-		return dst, false
-	}
-	stored := c.ring[e.start%ringBytes:]
-	operation, encaps, json := stored[:e.operation], stored[e.operation:][:e.encaps], stored[e.operation+e.encaps:][:e.json]
-	if !bytes.Equal(encaps, ev.encaps) || !bytes.Equal(operation, ev.operation) {
-		return dst, false
-	}
-	return append(dst, json...), true
-}
-
-func (c *smallCache) store(slot uint64, ev *event, json []byte) {
-	if !c.mu.TryLock() {
-		return
-	}
-	defer c.mu.Unlock()
-	if c.ring == nil {
-		c.ring = make([]byte, ringBytes)
-		c.slots = make([]ringEntry, ringSlots)
-	}
-
-	size := uint64(len(ev.operation) + len(ev.encaps) + len(json))
-	if left := ringBytes - c.end%ringBytes; size > left { // an entry does not wrap around
-		c.end += left
-	}
-	c.slots[slot] = ringEntry{definitions: ev.definitions, start: c.end,
-		operation: uint32(len(ev.operation)), encaps: uint32(len(ev.encaps)), json: uint32(len(json))}
-
-	to := c.ring[c.end%ringBytes:]
-	to = to[copy(to, ev.operation):]
-	to = to[copy(to, ev.encaps):]
-	copy(to, json)
-	c.end += size
-}
-
-func (c *smallCache) empty() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.ring = nil
-	c.slots = nil
+	c.ring.store(hash, ev, out[len(dst):], err)
+	return out, err
 }

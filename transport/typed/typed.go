@@ -21,7 +21,7 @@ import (
 const (
 	// MaxJSON limits the JSON of one event, in bytes.
 	MaxJSON = 8 << 20
-	// An event is small if its encoding and its JSON are within these limits. Converting it needs no coordination.
+	// An event is small if its encoding and its JSON are within these limits. Many can be converted at once.
 	smallEvent = 32 << 10
 	smallJSON  = 64 << 10
 )
@@ -45,8 +45,9 @@ type Converter struct {
 
 	small smallCache
 	large largeCache
-	// oneLarge admits one large conversion at a time. That bounds their memory, and leaves a core to other clients.
-	oneLarge sync.Mutex
+	// encodingLarge admits one publisher of large JSON at a time, because the index of a text takes up to six times its size.
+	// Subscribers have their own lock, so that they do not wait behind publishers.
+	encodingLarge sync.Mutex
 
 	atSubscribers, atWorkers, refused atomic.Uint64
 }
@@ -61,7 +62,14 @@ type loaded struct {
 }
 
 // New returns a converter that follows the definitions of a replica.
-func New(view func() *fsm.View, log hclog.Logger) *Converter { return &Converter{view: view, log: log} }
+func New(view func() *fsm.View, log hclog.Logger) *Converter {
+	return &Converter{
+		view:  view,
+		log:   log,
+		small: smallCache{ring: ring{size: smallBytes, slotCount: smallSlots}},
+		large: largeCache{ring: ring{size: largeBytes, slotCount: largeSlots}},
+	}
+}
 
 // definitions returns the current version. It is compiled at its first use.
 func (c *Converter) definitions() *loaded {
@@ -81,8 +89,8 @@ func (c *Converter) definitions() *loaded {
 		l.selection, l.err = slice.Compile(stored)
 	}
 	c.current.Store(l)
-	c.small.empty()
-	c.large.empty()
+	c.small.ring.empty()
+	c.large.ring.empty()
 	return l
 }
 
@@ -151,7 +159,7 @@ func (s *Session) appendJSON(dst, subject, operation, encaps []byte) ([]byte, *L
 			return out, nil, err
 		}
 	}
-	large, err := newLarge(s.converter, ev)
+	large, err := newLarge(&s.converter.large, ev)
 	return dst, large, err
 }
 
@@ -185,8 +193,8 @@ func (s *Session) Text(subject []byte, operation string, encaps []byte, limit in
 		return "", err
 	}
 	if len(encaps) > smallEvent {
-		s.converter.oneLarge.Lock()
-		defer s.converter.oneLarge.Unlock()
+		s.converter.large.converting.Lock()
+		defer s.converter.large.converting.Unlock()
 	}
 	text, err := s.chosen.ShortText(operation, encaps, limit)
 	return text, forAnyClient(err)
@@ -195,6 +203,11 @@ func (s *Session) Text(subject []byte, operation string, encaps []byte, limit in
 // AppendEncapsulation appends the encoding of an operation's parameters, which args holds as a JSON object. It also
 // returns the operation's mode. limit bounds the encoding, in bytes.
 func (s *Session) AppendEncapsulation(dst, subject, operation, args []byte, limit int) (_ []byte, mode byte, err error) {
+	if len(args) > smallJSON {
+		s.converter.encodingLarge.Lock()
+		defer s.converter.encodingLarge.Unlock()
+	}
+
 	out := dst
 	if err = s.choose(subject); err == nil && len(operation) == 0 {
 		err = ErrNoOperation

@@ -115,7 +115,7 @@ func TestSmallCacheServesTheSecondSubscriber(t *testing.T) {
 	convert(&s, "t", "many", encaps)
 
 	// A marked entry shows where the result comes from.
-	ring := s.converter.small.ring
+	ring := s.converter.small.ring.data
 	ring[bytes.Index(ring, []byte(`{"all"`))+2] = 'X'
 	if got := convert(&s, "t", "many", encaps); !strings.HasPrefix(got, `{"Xll"`) {
 		t.Errorf("got %s, want the cached result", got)
@@ -135,8 +135,8 @@ func TestEachLoadTakesEffectAtTheNextEvent(t *testing.T) {
 		if got := convert(&s, "t", "set", encapsulate(1)); got != `{"`+name+`":1}` {
 			t.Errorf("%s: got %s", name, got)
 		}
-		if got := convert(&s, "t", "many", large); !strings.HasPrefix(got, `{"`+name+`":[`) || len(n.large.results) != 1 {
-			t.Errorf("%s: got %.40s, with %d cached results", name, got, len(n.large.results))
+		if got := convert(&s, "t", "many", large); !strings.HasPrefix(got, `{"`+name+`":[`) {
+			t.Errorf("%s: got %.40s", name, got)
 		}
 	}
 
@@ -208,20 +208,84 @@ func TestStalledSubscribersHoldNoJSON(t *testing.T) {
 	}
 }
 
-func TestLargeCacheDropsWhatWasReadLongestAgo(t *testing.T) {
-	var c largeCache
-	keyOf := func(i byte) largeKey { return largeKey{encaps: [32]byte{i}} }
-	for i := range byte(3) {
-		c.add(keyOf(i), &result{json: make([]byte, MaxJSON)})
-	}
-	c.read(keyOf(0), func(*result) {})
-	c.add(keyOf(3), &result{err: ErrTooLarge})
-
-	for i, want := range []bool{true, false, true, true} {
-		if found := c.read(keyOf(byte(i)), func(*result) {}); found != want {
-			t.Errorf("result %d: found is %v, want %v", i, found, want)
+func TestConcurrentSubscribersStoreEachResultAndFailureOnce(t *testing.T) {
+	var events [][]byte
+	for i, count := range []int{tinyEvent, 3000, 9000, 2 * smallEvent} { // the third is a small event with large JSON
+		for value := range byte(10) {
+			encaps, _ := structs(count+i, value)
+			events = append(events, encaps)
 		}
 	}
+
+	// A ring advances with each conversion. The subscribers read in step, so that a shared slot costs no result.
+	advance := func(subscribers int, operation string) (small, large uint64) {
+		n := newNode().load(definitions, "A")
+		for _, encaps := range events {
+			var running sync.WaitGroup
+			for range subscribers {
+				running.Go(func() { convert(new(n.Session()), "t", operation, encaps) })
+			}
+			running.Wait()
+		}
+		return n.small.ring.end, n.large.ring.end
+	}
+	for _, operation := range []string{"many", "set"} { // the events do not match set
+		wantSmall, wantLarge := advance(1, operation)
+		if small, large := advance(8, operation); small != wantSmall || large != wantLarge {
+			t.Errorf("%s: the rings are at %d and %d, want %d and %d", operation, small, large, wantSmall, wantLarge)
+		}
+	}
+}
+
+func TestCachedFailureIsReturnedToEachSubscriber(t *testing.T) {
+	s := newNode().load(definitions, "A").Session()
+	for _, count := range []int{tinyEvent, 2 * smallEvent} {
+		encaps, _ := structs(count, 1)
+		for range 2 {
+			if got := convert(&s, "t", "set", encaps); !strings.Contains(got, "does not match") {
+				t.Errorf("%d structs: got %.100s", count, got)
+			}
+		}
+	}
+}
+
+func TestEventThatDoesNotFitBesideItsJSONIsConverted(t *testing.T) {
+	n := newNode().load(definitions, "A")
+	encaps, want := structs(2*smallEvent, 1)
+	n.large.ring.size = uint64(len(want))
+
+	if got := convert(new(n.Session()), "t", "many", encaps); got != want {
+		t.Errorf("got %.100s", got)
+	}
+}
+
+func TestLargePublisherWaitsOnlyForOtherLargePublishers(t *testing.T) {
+	n := newNode().load(definitions, "A")
+	encaps, large := structs(2*smallEvent, 1)
+	publish := func(args string) {
+		if _, _, err := new(n.Session()).AppendEncapsulation(nil, []byte("t"), []byte("many"), []byte(args), MaxJSON); err != nil {
+			t.Error(err)
+		}
+	}
+
+	n.large.converting.Lock()
+	publish(large)
+	n.large.converting.Unlock()
+
+	n.encodingLarge.Lock()
+	publish(`{"all":[]}`)
+	convert(new(n.Session()), "t", "many", encaps)
+	n.encodingLarge.Unlock()
+
+	// Each conversion reads the view, so that shows whether the lock is held.
+	n.Converter.view = func() *fsm.View {
+		if n.encodingLarge.TryLock() {
+			t.Error("a large publisher converts without the lock")
+			n.encodingLarge.Unlock()
+		}
+		return n.view.Load()
+	}
+	publish(large)
 }
 
 func TestConcurrentSubscribersGetTheirOwnEvents(t *testing.T) {
