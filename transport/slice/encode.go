@@ -1,8 +1,8 @@
 package slice
 
 import (
+	"bytes"
 	"cmp"
-	"encoding/base64"
 	"encoding/binary"
 	"math"
 	"regexp"
@@ -14,6 +14,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"floe/transport/ice/proto"
+	"floe/transport/internal/fastbase64"
 )
 
 // encoder writes the encoding of a JSON object, straight from its text.
@@ -26,7 +27,7 @@ type encoder struct {
 	limit   int // of the encapsulation's size
 
 	depth    int
-	unquoted []byte  // the last string that was read
+	unquoted []byte  // the last string that had escapes
 	given    []field // of the open objects
 	keys     keyStack
 	graph
@@ -121,6 +122,10 @@ func (e *encoder) expect(v ref, form byte, want string) {
 // string returns the value of a string. It is valid until the next call.
 func (e *encoder) string(v ref) []byte {
 	quoted := e.doc.source(v)
+	if bytes.IndexByte(quoted, '\\') < 0 && utf8.Valid(quoted) { // a copy of an image would be as large as the text
+		return quoted[1 : len(quoted)-1]
+	}
+
 	var err error
 	e.unquoted, err = jsontext.AppendUnquote(e.unquoted[:0], quoted)
 	if err == nil {
@@ -287,7 +292,7 @@ func (e *encoder) sequence(v ref, element *definition) {
 	if element == byteType && e.doc.form(v) == formString {
 		start := len(e.out)
 		var err error
-		if e.out, err = base64.StdEncoding.AppendDecode(e.out, e.string(v)); err != nil {
+		if e.out, err = fastbase64.AppendDecode(e.out, e.string(v)); err != nil {
 			e.unexpected(e.read(v), "base64 or an array")
 		}
 		e.insertSize(start)

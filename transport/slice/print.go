@@ -2,7 +2,6 @@ package slice
 
 import (
 	"cmp"
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"floe/transport/ice/proto"
+	"floe/transport/internal/fastbase64"
 )
 
 type printOptions struct {
@@ -363,7 +363,7 @@ func (p *printer) bytes(data []byte) {
 	data = data[:min(len(data), max(0, p.room()))] // more would only exceed the limit further
 	if p.json {
 		p.quote()
-		p.out = base64.StdEncoding.AppendEncode(p.out, data)
+		p.out = fastbase64.AppendEncode(p.out, data)
 		p.quote()
 	} else {
 		p.write("hex:")

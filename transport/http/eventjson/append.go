@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/segmentio/asm/ascii"
-	"github.com/segmentio/asm/base64"
 
 	"floe/transport/http/api"
+	"floe/transport/internal/fastbase64"
 )
 
 // Encoder encodes events as json.Marshal does, many times faster. Its zero value is ready for use by one goroutine.
@@ -109,8 +109,6 @@ func appendString(b []byte, text string) []byte {
 }
 
 func appendBase64(b, data []byte) []byte {
-	start, size := len(b)+1, base64.StdEncoding.EncodedLen(len(data))
-	b = slices.Grow(append(b, '"'), size+1)[:start+size]
-	base64.StdEncoding.Encode(b[start:], data)
+	b = fastbase64.AppendEncode(append(b, '"'), data)
 	return append(b, '"')
 }
