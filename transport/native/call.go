@@ -19,6 +19,8 @@ type Call struct {
 	// Operation is empty if the message names none.
 	Operation []byte
 	Payload   []byte
+	// Failed is set if the message has [HeaderError].
+	Failed bool
 
 	lines        []byte // the header lines
 	encapsulated bool
@@ -37,6 +39,8 @@ func (m *Msg) Call() Call {
 		} else if value, ok := valueOf(line, headerEncapsulation); ok && !sawEncapsulation {
 			c.encapsulated = string(value) == "true"
 			sawEncapsulation = true
+		} else if hasName(line, HeaderError) {
+			c.Failed = true
 		}
 	}
 	return c

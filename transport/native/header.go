@@ -2,6 +2,7 @@ package native
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"iter"
 	"net/url"
@@ -23,10 +24,13 @@ func reserved(name string) bool {
 	return name == headerOperation || name == headerMode || name == headerEncapsulation
 }
 
-// converter translates between events and messages in a buffer that it reuses.
-type converter struct{ buf []byte }
+// converter translates between events and messages in buffers that it reuses.
+type converter struct {
+	buf  []byte    // the last message
+	last eventHead // of the last event
+}
 
-// keptBuffer is the capacity of the largest buffer that a converter reuses.
+// keptBuffer is the size of the largest buffer that a converter reuses.
 const keptBuffer = 64 << 10
 
 func (c *converter) keep(b []byte) {
@@ -35,47 +39,69 @@ func (c *converter) keep(b []byte) {
 	}
 }
 
+// eventHead is what a header block contributes to an event. Consecutive messages mostly have the same block.
+type eventHead struct {
+	block    []byte
+	reusable bool // an equal block has the same head
+
+	encoded      []byte // the operation, the mode and the context
+	cost         string
+	hasCost      bool
+	encapsulated bool // the block declares that the payload is an encapsulation
+}
+
+// read replaces the head by that of a block, which may be empty. See [converter.eventFor] for t.
+func (h *eventHead) read(t *delivery.Topic, block []byte) {
+	var fields map[string]string
+	var repeats bool
+	if len(block) > 0 {
+		fields, repeats = parseHeader(block)
+	}
+	if repeats && t != nil && t.MayReachWorkers() {
+		if further := furtherValues(block); further != "" {
+			fields[keyRepeated] = further
+		}
+	}
+
+	operation, mode := cmp.Or(fields[headerOperation], DefaultOperation), proto.ModeNormal
+	if text := fields[headerMode]; text == "1" || text == "2" {
+		mode = text[0] - '0'
+	}
+	h.encapsulated = fields[headerEncapsulation] == "true"
+	h.cost, h.hasCost = fields["cost"]
+
+	delete(fields, headerOperation)
+	delete(fields, headerMode)
+	delete(fields, headerEncapsulation)
+	h.encoded = proto.AppendTail(h.encoded[:0], operation, mode, proto.NewContext(fields), nil)
+
+	h.block = append(h.block[:0], block...)
+	h.reusable = !repeats // what becomes of further values depends on the topic
+}
+
 // event converts a message to a pooled event, which the caller must release. It has the first value of each header.
 func (c *converter) event(m *Msg) *delivery.Event { return c.eventFor(nil, m) }
 
 // eventFor is like event, and keeps the further values of headers if a worker may get the event from t, which may be nil.
 func (c *converter) eventFor(t *delivery.Topic, m *Msg) *delivery.Event {
-	operation, mode, encapsulated := DefaultOperation, proto.ModeNormal, false
-	var context proto.Context
-	var cost string
-	var hasCost bool
-	payload := m.Data[m.Header:]
-	if m.Header > 0 {
-		fields, repeats := parseHeader(m.Data[:m.Header])
-		if repeats && t != nil && t.MayReachWorkers() {
-			if further := furtherValues(m.Data[:m.Header]); further != "" {
-				fields[keyRepeated] = further
-			}
-		}
-		if name := fields[headerOperation]; name != "" {
-			operation = name
-		}
-		if text := fields[headerMode]; text == "1" || text == "2" {
-			mode = text[0] - '0'
-		}
-		encapsulated = fields[headerEncapsulation] == "true" && isEncapsulation(payload)
-		delete(fields, headerOperation)
-		delete(fields, headerMode)
-		delete(fields, headerEncapsulation)
-		context = proto.NewContext(fields)
-		cost, hasCost = fields["cost"]
+	head, block, payload := &c.last, m.Data[:m.Header], m.Data[m.Header:]
+	if !head.reusable || !bytes.Equal(block, head.block) {
+		head.read(t, block)
 	}
-	head := proto.AppendTail(c.buf[:0], operation, mode, context, nil)
-	c.keep(head)
-	ev := delivery.BorrowBundle(0, len(head)+payloadOverhead+len(payload))
-	if hasCost {
-		ev.SetCost([]byte(cost))
+
+	ev := delivery.BorrowBundle(0, len(head.encoded)+payloadOverhead+len(payload))
+	if head.hasCost {
+		ev.SetCost([]byte(head.cost))
 	}
-	ev.Tail = append(ev.Tail, head...)
-	if encapsulated {
+	ev.Tail = append(ev.Tail, head.encoded...)
+	if head.encapsulated && isEncapsulation(payload) {
 		ev.Tail = append(ev.Tail, payload...)
 	} else {
 		ev.Tail = AppendPayload(ev.Tail, payload)
+	}
+
+	if len(block) > keptBuffer {
+		*head = eventHead{}
 	}
 	return ev.MarkForeign()
 }
@@ -151,7 +177,7 @@ func appendName(dst, name []byte) []byte {
 		return append(dst, '%')
 	}
 	for i, c := range name {
-		if c <= ' ' || c >= 0x7f || c == ':' || i == 0 && reserved(string(name)) {
+		if c <= ' ' || c >= 0x7f || c == ':' || i == 0 && (reserved(string(name)) || string(name) == HeaderError) {
 			dst = fmt.Appendf(dst, "%%%02X", c)
 		} else {
 			dst = append(dst, c)
