@@ -16,9 +16,13 @@ import (
 // maxEncoded is the size from which the encoded messages of one read are committed, so that their buffer can be reused.
 const maxEncoded = 256 << 10
 
+// maxPooled is the capacity of the largest buffers that are kept for later messages.
+const maxPooled = 2 * maxEncoded
+
 var (
 	errJSONReply   = errors.New("a reply subject cannot have the prefix " + subject.JSONPrefix + " of JSON")
 	errJSONSubject = errors.New("a subject must follow " + subject.JSONPrefix + ", and not one of floe's own")
+	errJSONFailed  = errors.New("the message has the header " + native.HeaderError + ", so it reports a failure and is not a call")
 )
 
 func cutJSONPrefix(name []byte) ([]byte, bool) {
@@ -43,14 +47,21 @@ func (c *conn) encodeJSON(name []byte, m *native.Msg) (err error) {
 		return errJSONSubject
 	}
 
-	if c.encoded == nil {
-		c.encoded = encodedPool.Get().(*encodedMessages)
-	} else if len(c.encoded.data) >= maxEncoded {
-		c.client.Commit()
-		c.encoded.data = c.encoded.data[:0]
+	call := m.Call()
+	if call.Failed { // its empty payload would be valid if all parameters are optional
+		return errJSONFailed
 	}
 
-	e, call, limit := c.encoded, m.Call(), c.server.config.MaxPayload
+	// The conversion may wait for other publishers, and should hold no large buffers meanwhile.
+	if c.encoded != nil && len(c.encoded.data) >= maxEncoded {
+		c.client.Commit()
+		c.releaseEncoded()
+	}
+	if c.encoded == nil {
+		c.encoded = encodedPool.Get().(*encodedMessages)
+	}
+
+	e, limit := c.encoded, c.server.config.MaxPayload
 	var mode byte
 	e.encaps, mode, err = c.fromJSON.AppendEncapsulation(e.encaps[:0], name, call.Operation, call.Payload, limit)
 	if errors.Is(err, typed.ErrNoOperation) {
@@ -71,10 +82,11 @@ func (c *conn) encodeJSON(name []byte, m *native.Msg) (err error) {
 
 // releaseEncoded follows a commit.
 func (c *conn) releaseEncoded() {
-	if c.encoded != nil {
-		c.encoded.data = c.encoded.data[:0]
-		encodedPool.Put(c.encoded)
-		c.encoded = nil
+	e := c.encoded
+	c.encoded = nil
+	if e != nil && max(cap(e.data), cap(e.encaps)) <= maxPooled {
+		e.data = e.data[:0]
+		encodedPool.Put(e)
 	}
 }
 

@@ -141,6 +141,7 @@ func TestBadJSONIsRefusedAndPublishesNothing(t *testing.T) {
 	for name, c := range map[string]struct{ subject, header, payload, cause string }{
 		"no operation":   {"a", "", `{"n":1}`, "header Floe-Operation"},
 		"unknown":        {"a", "Floe-Operation: x|", `{}`, `no operation "x"`},
+		"failure":        {"a", setHeader + "Floe-Error: x|", `{"n":1}`, "reports a failure"},
 		"wrong type":     {"a", setHeader, `{"n":true}`, "n: expected"},
 		"line break":     {"a", setHeader, "{\"\\r\\nPONG\":1}", "unknown name"},
 		"not JSON":       {"a", setHeader, "{\r\n", "JSON"},
