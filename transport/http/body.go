@@ -13,7 +13,6 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 
 	"floe/routing"
 	"floe/transport/http/api"
@@ -78,8 +77,7 @@ var recordedTimes = json.WithUnmarshalers(json.UnmarshalFromFunc(func(d *jsontex
 
 // bodyOptions read a body as encoding/json does, in one pass. They refuse an unknown field, and text for which that package
 // would silently substitute U+FFFD.
-var bodyOptions = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false),
-	json.RejectUnknownMembers(true), jsontext.AllowInvalidUTF8(false))
+var bodyOptions = json.JoinOptions(eventjson.OnePass, json.RejectUnknownMembers(true), jsontext.AllowInvalidUTF8(false))
 
 // bodyError converts an error from reading a body to an API error, if a kind fits.
 func bodyError(err error) error {

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/go-json-experiment/json"
 
 	"floe/transport/http/api"
 	"floe/transport/http/eventjson"
@@ -130,7 +131,7 @@ func (s *lineStream) read(into any) error {
 			return nil
 		}
 	}
-	if err := json.Unmarshal(s.lines.Bytes(), into); err != nil {
+	if err := json.Unmarshal(s.lines.Bytes(), into, eventjson.OnePass); err != nil {
 		if cutShort := s.lines.Err() != nil; cutShort {
 			return &api.Error{Kind: api.Internal, Elsewhere: true, Message: s.what + " broke off, and the rest of its " +
 				"backlog is lost: the node disconnects a reader that is too slow, or has failed; see floe status"}

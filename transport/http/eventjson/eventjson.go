@@ -1,6 +1,6 @@
 // Package eventjson encodes and decodes the JSON of an event several times faster than encoding/json, which would limit the
 // rate of streams, recording and replaying. The decoder is a shortcut for floe's own use, not a parser: it declines whatever has white
-// space, escapes, rare fields or errors, and the caller then uses encoding/json.
+// space, escapes, rare fields or errors, and the caller then uses a complete decoder.
 package eventjson
 
 import (
@@ -8,10 +8,15 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json"
+	jsonv1 "github.com/go-json-experiment/json/v1"
 	"github.com/segmentio/asm/base64"
 
 	"floe/transport/http/api"
 )
+
+// OnePass makes go-json-experiment decode as encoding/json does, but without first scanning the whole text.
+var OnePass = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false))
 
 // Decode decodes an event whose first field is its topic. If it reports true, the result is that of json.Unmarshal.
 // Otherwise the result is zero.

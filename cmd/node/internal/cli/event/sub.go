@@ -68,7 +68,7 @@ func runSub(ctx context.Context, s *command.Session, c *command.Call) error {
 
 // recordedFields follow the fields of an event in a line of floe sub --json. api.Publish has them all.
 type recordedFields struct {
-	Args      json.RawMessage `json:"args,omitempty"`
+	Args      json.RawMessage `json:"-"` // compact, and written as it is
 	Undecoded string          `json:"undecoded,omitempty"`
 	losses
 }
@@ -160,7 +160,7 @@ func (p *eventPrinter) record(ev *api.Received, more recordedFields) (err error)
 	more.losses = p.unwritten
 	p.unwritten = losses{}
 	b, rest := p.line[:0], []byte("}")
-	if more.Args != nil || more.Undecoded != "" || more.losses != (losses{}) {
+	if more.Undecoded != "" || more.losses != (losses{}) {
 		if rest, err = json.Marshal(more); err != nil {
 			return err
 		}
@@ -169,6 +169,9 @@ func (p *eventPrinter) record(ev *api.Received, more recordedFields) (err error)
 	if ev != nil {
 		if b, err = p.encoder.AppendOpen(b, ev); err != nil {
 			return err
+		}
+		if len(more.Args) > 0 {
+			b = append(append(b, `,"args":`...), more.Args...)
 		}
 		if rest[0] == '{' { // its fields continue those of the event
 			rest[0] = ','

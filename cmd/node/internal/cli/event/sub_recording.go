@@ -9,6 +9,8 @@ import (
 	"os"
 	"slices"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"floe/cmd/node/internal/cli/command"
 	"floe/topics"
 	"floe/topics/subject"
@@ -101,9 +103,13 @@ func (p *eventPrinter) parseRecorded(text []byte) (replayStep, error) {
 	if hasPayload {
 		ev.Args = nil
 	}
-	if ev.Args == nil || p.definitions == nil {
+	if ev.Args == nil {
 		return step, nil
 	}
+	if p.definitions == nil { // an edited line can have white space, which a terminal would get escaped
+		return step, (*jsontext.Value)(&ev.Args).Compact()
+	}
+
 	args := ev.Args
 	ev.Args = nil
 	return step, setArgs(ev, p.definitions, args)
