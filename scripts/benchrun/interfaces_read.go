@@ -100,10 +100,14 @@ func (l printing) run(ctx context.Context, b *bench, kind system) (sample, error
 		}
 		defer out.Close()
 		cmd.Stdout = out
+		publish, err := throughNATS(ctx, b, f, slices.Repeat([][]byte{textPayload(l.size)}, l.events))
+		if err != nil {
+			return nil, err
+		}
 		if err := cmd.Start(); err != nil {
 			return nil, err
 		}
-		seconds, err := l.publishAndWait(ctx, b, f, cmd)
+		seconds, err := publishAndWait(ctx, f, cmd, benchTopic, publish)
 		if err != nil {
 			return nil, err
 		}
@@ -115,20 +119,17 @@ func (l printing) run(ctx context.Context, b *bench, kind system) (sample, error
 }
 
 // publishAndWait publishes once the command has subscribed. It has ended when publishAndWait returns.
-func (l printing) publishAndWait(ctx context.Context, b *bench, f *natsFleet, cmd *exec.Cmd) (seconds float64, err error) {
+func publishAndWait(ctx context.Context, f *natsFleet, cmd *exec.Cmd, topic string, publish func() error) (seconds float64, err error) {
 	c := goClient(ctx, f)
 	subscribed := func(ctx context.Context, _ string) error {
-		subscribers, err := c.Clients(ctx, client.ClientsQuery{Match: benchTopic})
+		subscribers, err := c.Clients(ctx, client.ClientsQuery{Match: topic})
 		if err == nil && subscribers.Total == 0 {
 			err = errors.New("the command has not subscribed")
 		}
 		return err
 	}
 
-	publish, err := throughNATS(ctx, b, f, slices.Repeat([][]byte{textPayload(l.size)}, l.events))
-	if err == nil {
-		err = await(ctx, f.servers[0].child, subscribed, f.servers[0].http)
-	}
+	err = await(ctx, f.servers[0].child, subscribed, f.servers[0].http)
 	begin := time.Now()
 	if err == nil {
 		err = publish()

@@ -1,10 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strconv"
 
 	"github.com/nats-io/nats.go"
@@ -17,10 +21,12 @@ const weatherTopic = "weather"
 // jsonLoad publishes typed events at full speed on one node. The publisher is a C++ Ice program, with batches of 100.
 type jsonLoad struct {
 	events, subscribers int
-	samples             int  // of 16 bytes each, in a call of history; 0 for report
-	asJSON              bool // the subscribers get JSON, or with fromNATS the publisher sends it
-	overHTTP            bool // the subscribers are event streams
-	fromNATS            bool // the publisher is a NATS client, and the subscribers get Ice's encoding
+	operation           string // of Weather.ice
+	asJSON              bool   // the subscribers get JSON, or with fromNATS the publisher sends it
+	overHTTP            bool   // the subscribers are event streams
+	fromNATS            bool   // the publisher is a NATS client, and the subscribers get Ice's encoding
+	toIce               bool   // with fromNATS, the one subscriber is an Ice program
+	toCommand           bool   // the one subscriber is floe sub --args --json
 }
 
 func (l jsonLoad) run(ctx context.Context, b *bench, kind system) (sample, error) {
@@ -43,6 +49,13 @@ func (l jsonLoad) run(ctx context.Context, b *bench, kind system) (sample, error
 			return nil, err
 		}
 
+		switch {
+		case l.toIce:
+			return l.measureIceSubscriber(ctx, f)
+		case l.toCommand:
+			return l.measureCommand(ctx, b, f)
+		}
+
 		sinks := make([]*natsSink, l.subscribers)
 		for i := range sinks {
 			sinks[i] = new(natsSink)
@@ -58,13 +71,69 @@ func (l jsonLoad) run(ctx context.Context, b *bench, kind system) (sample, error
 				return nil, err
 			}
 		}
-		return measureDeliveries(ctx, f, sinks, l.events*l.subscribers, func() error {
-			if l.fromNATS {
-				return l.publishOverNATS(f)
-			}
-			return b.runTool(ctx, weatherPeer, "publish", f.servers[0].manager, weatherTopic, strconv.Itoa(l.events), strconv.Itoa(l.samples))
-		})
+		return measureDeliveries(ctx, f, sinks, l.events*l.subscribers, func() error { return l.publish(ctx, b, f) })
 	})
+}
+
+func (l jsonLoad) publish(ctx context.Context, b *bench, f *natsFleet) error {
+	if l.fromNATS {
+		return l.publishOverNATS(f)
+	}
+	return b.runTool(ctx, weatherPeer, "publish", f.servers[0].manager, weatherTopic, strconv.Itoa(l.events), l.operation)
+}
+
+// measureIceSubscriber fails unless all events arrive.
+func (l jsonLoad) measureIceSubscriber(ctx context.Context, f *natsFleet) (s sample, err error) {
+	subscribers, err := subscribe(ctx, f.servers[0], weatherTopic, "oneway", 1, "--any")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, subscribers.close()) }()
+
+	sink := new(natsSink)
+	return measureDeliveries(ctx, f, []*natsSink{sink}, l.events, func() error {
+		if err := l.publishOverNATS(f); err != nil {
+			return err
+		}
+		if err := (siteSubscriber{subscribers[0]}).awaitEvents(ctx, l.events, drainLimit); err != nil {
+			return err
+		}
+		sink.count.Store(int64(l.events))
+		return nil
+	})
+}
+
+// measureCommand lets floe sub write the events to a file. A line without args counts as lost.
+func (l jsonLoad) measureCommand(ctx context.Context, b *bench, f *natsFleet) (sample, error) {
+	ctx, cancel := context.WithTimeout(ctx, drainLimit)
+	defer cancel()
+	out, err := os.Create(filepath.Join(f.dir, "events"))
+	if err != nil {
+		return nil, err
+	}
+	defer out.Close()
+
+	cmd := exec.CommandContext(ctx, b.floePath, "sub", weatherTopic, "--args", "--json", "--count", strconv.Itoa(l.events),
+		"--addr", f.servers[0].http)
+	cmd.Stdout = out
+	before, err := f.cpu()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	seconds, err := publishAndWait(ctx, f, cmd, weatherTopic, func() error { return l.publish(ctx, b, f) })
+	if err != nil {
+		return nil, err
+	}
+
+	after, errCPU := f.cpu()
+	written, errRead := os.ReadFile(out.Name())
+	lines := float64(bytes.Count(written, []byte(`"args":`)))
+	node, command := (after - before).Seconds(), (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
+	return sample{delivered: lines / seconds, cpuEvent: node * 1e6 / lines, commandCPU: command / node,
+		loss: 100 * (1 - lines/float64(l.events))}, errors.Join(errCPU, errRead)
 }
 
 // startBridge adds a nats-server and the bridge to the servers, in that order, so that their CPU time counts.

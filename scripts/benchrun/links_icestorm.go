@@ -41,12 +41,15 @@ func (r *lineRun) linkToStorm(ctx context.Context) error {
 	return err
 }
 
-func measureFloeToStorm(ctx context.Context, r *lineRun) (sample, error) {
-	from := r.newNode(east, "--link-message-size-max", fmt.Sprint(stormMessageLimit))
-	if err := errors.Join(from.startWithTopics(ctx, false), r.linkToStorm(ctx)); err != nil {
-		return nil, err
+// floeToStorm measures a link to an IceStorm from a node with the given flags.
+func floeToStorm(flags ...string) lineMeasurement {
+	return func(ctx context.Context, r *lineRun) (sample, error) {
+		from := r.newNode(east, flags...)
+		if err := errors.Join(from.startWithTopics(ctx, false), r.linkToStorm(ctx)); err != nil {
+			return nil, err
+		}
+		return r.measureLink(ctx)
 	}
-	return r.measureLink(ctx)
 }
 
 // measureLosslessStorm raises the rate between two IceStorms in steps, and returns the last step whose events all

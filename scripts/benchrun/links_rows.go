@@ -94,7 +94,9 @@ func cleanLineRows() []row {
 		g.row("floe", smallEvent, measureLinksWithNATS, fills, noLoss),
 		g.row(natsPeer, smallEvent, measureGateway),
 		storm,
-		g.row("floe to IceStorm", smallEvent, measureFloeToStorm, shareOf(1, storm), noLoss))
+		g.row("floe to IceStorm", smallEvent, floeToStorm(), noLoss),
+		g.row("floe to IceStorm, declared limit", smallEvent,
+			floeToStorm("--link-message-size-max", fmt.Sprint(stormMessageLimit)), shareOf(1, storm), noLoss))
 }
 
 func fullSpeedRows() []row {

@@ -1,7 +1,7 @@
 // weatherpeer: the Ice programs of scripts/bench json.
 //
-//   weatherpeer publish MANAGER TOPIC COUNT SAMPLES   sends batches of report, or of history if SAMPLES is not 0
-//   weatherpeer bridge MANAGER TOPIC PORT             prints "ready", and passes the events on to a local NATS server as JSON
+//   weatherpeer publish MANAGER TOPIC COUNT OPERATION   sends batches of calls
+//   weatherpeer bridge MANAGER TOPIC PORT               prints "ready", and passes the events on to a local NATS server as JSON
 //
 // The bridge is what a user of IceStorm and nats-server would have to write. It is built for speed: it formats without a
 // JSON library, and gathers what arrives during one write for the next.
@@ -26,27 +26,62 @@ double temperature(long n)
     return static_cast<double>(n * 7919 % 6000 - 2000) / 100;
 }
 
-void publish(const shared_ptr<IceStorm::TopicPrx>& topic, long count, long sampleCount)
+/// Sends the event with the number n. No two events are equal.
+void send(Demo::WeatherPrx& weather, const string& operation, long n)
 {
-    const long epoch = 1800000000000;
-    const auto publisher = topic->getPublisher();
-    const auto weather = Ice::uncheckedCast<Demo::WeatherPrx>(publisher->ice_batchOneway());
-    Demo::Samples samples(static_cast<size_t>(sampleCount));
+    const long now = 1800000000000 + n;
+    const string sensor = "s" + to_string(n % 50);
+    if(operation == "report")
+    {
+        weather.report(sensor, now, make_shared<Demo::Reading>(temperature(n), n % 100));
+    }
+    else if(operation == "history")
+    {
+        Demo::Samples samples(256);
+        long i = 0;
+        for(auto& sample : samples)
+        {
+            sample = {now + i, temperature(n + i)};
+            i++;
+        }
+        weather.history(sensor, samples);
+    }
+    else if(operation == "track")
+    {
+        Demo::Particles particles;
+        for(long i = n; i < n + 50; i++)
+        {
+            const Demo::Vector position{temperature(i), temperature(i + 1), temperature(i + 2)};
+            const Demo::Vector velocity{position.x / 7, position.y / 7, position.z / 7};
+            particles.push_back({static_cast<int>(i), static_cast<Demo::Kind>(i % 3), sensor, {position, velocity}});
+        }
+        weather.track(particles);
+    }
+    else if(operation == "scan")
+    {
+        Demo::Ranges ranges;
+        for(long i = n; i < n + 1000; i++)
+        {
+            ranges.push_back(static_cast<float>(temperature(i) / 7));
+        }
+        weather.scan(now, ranges);
+    }
+    else if(operation == "image")
+    {
+        weather.image(now, Demo::Pixels(64 << 10, static_cast<Ice::Byte>(n)));
+    }
+    else
+    {
+        throw invalid_argument("unknown operation " + operation);
+    }
+}
+
+void publish(const shared_ptr<IceStorm::TopicPrx>& topic, long count, const string& operation)
+{
+    const auto weather = Ice::uncheckedCast<Demo::WeatherPrx>(topic->getPublisher()->ice_batchOneway());
     for(long n = 0; n < count; n++)
     {
-        const string sensor = "s" + to_string(n % 50);
-        for(long i = 0; i < sampleCount; i++)
-        {
-            samples[static_cast<size_t>(i)] = {epoch + n + i, temperature(n + i)};
-        }
-        if(sampleCount > 0)
-        {
-            weather->history(sensor, samples);
-        }
-        else
-        {
-            weather->report(sensor, epoch + n, make_shared<Demo::Reading>(temperature(n), n % 100));
-        }
+        send(*weather, operation, n);
         if(n % 100 == 99)
         {
             weather->ice_flushBatchRequests();
@@ -133,6 +168,11 @@ public:
         _nats.publish(_subject, _json.append("]}"));
     }
 
+    // No row sends these to the bridge.
+    void track(Demo::Particles, const Ice::Current&) override { abort(); }
+    void scan(long long, Demo::Ranges, const Ice::Current&) override { abort(); }
+    void image(long long, Demo::Pixels, const Ice::Current&) override { abort(); }
+
 private:
     template<typename Number> void add(const char* before, Number n)
     {
@@ -169,7 +209,7 @@ int main(int argc, char* argv[])
         {
             bridge(ice.communicator(), topic, static_cast<uint16_t>(stoi(args.at(4))));
         }
-        publish(topic, stol(args.at(4)), stol(args.at(5)));
+        publish(topic, stol(args.at(4)), args.at(5));
         return 0;
     }
     catch(const exception& e)
