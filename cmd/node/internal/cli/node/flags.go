@@ -170,7 +170,8 @@ func deliverySettings(c *server.Config) []setting {
 		{name: "message-size-max", to: &c.MessageSizeMax, value: flagvalue.Size("1MiB", 1<<10),
 			help: "largest Ice message or NATS payload"},
 		{name: "link-message-size-max", to: &c.LinkMessageSizeMax, value: flagvalue.OffByDefault(flagvalue.Size("", 1<<10)),
-			help: "largest message that every linked IceStorm accepts; without it, links send them 128KiB per round trip"},
+			help: "largest message that every linked IceStorm accepts, if none sets Send.QueueSizeMax; " +
+				"without it, links send them 128KiB per round trip"},
 	}
 }
 
