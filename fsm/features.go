@@ -112,6 +112,7 @@ const (
 	// Version13 is the cluster version of v0.16.0. It adds:
 	//   - [View.AccessSource]
 	//   - Slice definitions whose names and choices no longer count towards [MaxSliceBytes]
+	//   - Slice with macro parameters, arithmetic in #if or an unscoped enumerator as a number; the node that receives a load checks this
 	Version13 = 13
 
 	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.

@@ -14,6 +14,9 @@ var ErrTooLarge = errors.New("the result is too large")
 // ErrClassEncoding is wrapped by the error for an event that no definitions can explain.
 var ErrClassEncoding = errors.New("floe does not decode classes in encoding 1.0")
 
+// ErrNotUTF8 is wrapped by the error for an event with a string in another encoding.
+var ErrNotUTF8 = errors.New("the text is not UTF-8")
+
 // dialect selects between the two readers of JSON. Apart from what is listed here, both have the same mapping.
 type dialect byte
 

@@ -40,6 +40,9 @@ func (d *decoder) checkEvent(op *operation, encaps []byte) (err error) {
 	d.encaps = encaps[:start+d.in.Left()]
 
 	d.members(&op.parameters, d.in.Encoding() != proto.Encoding10, nil)
+	if d.in.Left() > 0 && d.in.Encoding() == proto.Encoding10 && op.parameters.useClass() {
+		return ErrClassEncoding // a list of instances follows, even an empty one
+	}
 	if d.in.Left() > 0 || d.dialect == forPrograms && len(encaps) > len(d.encaps) {
 		d.path.fail("data follows the known parameters at byte %d", d.in.Offset())
 	}
@@ -196,7 +199,7 @@ func (d *decoder) value(at step, t *definition) {
 
 func (d *decoder) checkText(text []byte) {
 	if !utf8.Valid(text) {
-		d.path.fail("the text is not UTF-8")
+		d.path.failWith(ErrNotUTF8)
 	}
 }
 

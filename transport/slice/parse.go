@@ -15,6 +15,8 @@ type parser struct {
 	into  *Definitions
 	names map[string]*definition
 	scope string // the current module, such as ::Demo
+	// enumerators has each enumerator by its name without the enum, such as ::Demo::red. It is nil if several have that name.
+	enumerators map[string]*definition
 
 	constantBytes int // of the constants and default values so far
 }
@@ -89,13 +91,13 @@ func (p *parser) define(name token, d *definition) *definition {
 }
 
 // lookUp searches the current module, and then those around it. It returns nil for an unknown name.
-func (p *parser) lookUp(name string) *definition {
+func (p *parser) lookUp(names map[string]*definition, name string) *definition {
 	if strings.HasPrefix(name, "::") {
-		return p.names[name]
+		return names[name]
 	}
 	for scope := p.scope; ; scope = scope[:max(0, strings.LastIndex(scope, "::"))] {
 		p.into.budget.spend(len(scope) + len(name))
-		if d := p.names[scope+"::"+name]; d != nil || scope == "" {
+		if d, found := names[scope+"::"+name]; found || scope == "" {
 			return d
 		}
 	}
@@ -104,9 +106,13 @@ func (p *parser) lookUp(name string) *definition {
 // reference reads the name of a built-in type or an earlier definition.
 func (p *parser) reference() *definition {
 	keyword, name := p.peek().text, p.name()
-	d := p.lookUp(name.text)
+	d := p.lookUp(p.names, name.text)
 	if d == nil || keyword != "Value" && builtins[keyword] != nil { // before Ice 3.7, Value was an ordinary name
 		d = builtins[keyword]
+	}
+	if d == nil {
+		d = p.lookUp(p.enumerators, name.text)
+		p.into.require13(name, "an enumerator without its enum's name")
 	}
 	if d == nil {
 		name.fail("%s is not defined", name.text)
@@ -242,8 +248,9 @@ func (p *parser) body(d *definition) {
 			if d.kind != kindInterface && d.kind != kindClass {
 				name.fail("only interfaces and classes have operations")
 			}
-			in := p.signature()
-			d.operations = append(d.operations, &operation{name.text, d.name, name, mode, in, in.digest()})
+			in, hasOutput := p.signature()
+			d.operations = append(d.operations, &operation{name: name.text, owner: d.name, at: name, mode: mode,
+				parameters: in, digest: in.digest(), returns: m.of != nil || hasOutput})
 			continue
 		}
 		if p.accept("=") {
@@ -259,7 +266,7 @@ func (p *parser) body(d *definition) {
 }
 
 // signature reads what follows the name of an operation, and returns the input parameters.
-func (p *parser) signature() members {
+func (p *parser) signature() (_ members, hasOutput bool) {
 	var in, out memberList
 	p.expect("(")
 	for more := p.peek().text != ")"; more; more = p.accept(",") {
@@ -274,7 +281,7 @@ func (p *parser) signature() members {
 	for more := p.accept("throws"); more; more = p.accept(",") {
 		p.name()
 	}
-	return newMembers(in.declared)
+	return newMembers(in.declared), len(out.declared) > 0
 }
 
 func (p *parser) tag() int {
@@ -300,8 +307,14 @@ func (p *parser) enum() {
 			e.fail("the value %d of %s is already in use or out of range", n, e.text)
 		}
 		d.enumerators[n], d.ordinals[e.text], d.maxOrdinal = e.text, n, max(d.maxOrdinal, n)
+		short := p.scope + "::" + e.text
 		e.text = name.text + "::" + e.text
-		p.define(e, &definition{kind: kindConstant, value: json.Number(strconv.Itoa(n))})
+		constant := p.define(e, &definition{kind: kindConstant, value: json.Number(strconv.Itoa(n))})
+
+		if _, taken := p.enumerators[short]; taken {
+			constant = nil
+		}
+		p.enumerators[short] = constant
 	}
 	p.expect("}")
 	d.seal()

@@ -99,6 +99,8 @@ func TestConditionsAreEvaluatedAsInC(t *testing.T) {
 		"if 1 || 0 && 0": true, "if (1 || 0) && 0": false, "if 0 && 1": false, "if 0 || 1": true, "if 0 || 0": false,
 		"if 1 < 1": false, "if 1 <= 1": true, "if 1 > 1": false, "if 1 >= 1": true, "if 3 > 2 > 1": false,
 		"if N == 2L": true, "if N != 2": false, "if !N == 1": false, "if GONE": false, "ifdef N": true, "ifdef GONE": false,
+		"if 1 + N * 3 == 7": true, "if 1 << 2 + 1 == 8": true, "if (1 | 2 == 2) == 1": true, "if -7 / 2 == -3": true, "if ~0 == -1": true,
+		"if 1 ? 0 : 1": false, "if 5 - 2 - 3": false, "if 7 % 4 ^ 3": false, "if 8 >> 2 & 1": false,
 	} {
 		_, err := parse("#define N (2)\n#define GONE 1\n#undef GONE\n#" + condition + "\n#error true\n#else\n#error false\n#endif")
 		expectError(t, err, fmt.Sprint("#error ", want))
@@ -155,9 +157,16 @@ func TestErrorsGiveFileAndLine(t *testing.T) {
 		{"#import", "1: expected a preprocessor directive"},
 		{"#ifdef A\n\n", "1: #ifdef without #endif"},
 		{"#endif", "1: #endif without #if"},
-		{"#if 1 + 1", "1: expected a comparison"},
+		{"#if 1 1", "1: expected an operator"},
+		{"#if 1 / 0", "1: 1 / 0 has no value"},
+		{"#if 1 << -1", "1: 1 << -1 has no value"},
+		{"#if -1 < 0u", "1: the condition mixes"},
+		{"enum E { a } enum F { a } class C(a) {}", "1: a is not defined"},
+		{"module M { enum E { a } } class C(a) {}", "1: a is not defined"},
 		{"#if", "1: expected an integer"},
-		{"#define F(x) x\nF(1)", "2: the macro F has parameters"},
+		{"#define F(x) x\nF(1", "2: the arguments of F are not closed"},
+		{"#define F(x) x\nF(1, 2)", `2: expected ")"`},
+		{"#define F(x) x\n" + strings.Repeat("F(", 200) + strings.Repeat(")", 200), "2: macros are nested"},
 		{"#if " + strings.Repeat("(", 200), "1: the condition is nested"},
 		{strings.Repeat("module M {", 101), "1: modules are nested"},
 		{strings.Repeat("x", 1001), "1: a name or number is longer"},

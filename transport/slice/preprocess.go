@@ -2,7 +2,6 @@ package slice
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -13,16 +12,12 @@ type includer func(name, from string) (id string, tokens []token, err error)
 // a guard.
 type preprocessor struct {
 	include  includer
+	into     *Definitions
 	budget   *budget
 	included map[string]bool
 	macros   map[string]macro
 	out      []token
 	expanded int // tokens so far, including those that were replaced
-}
-
-type macro struct {
-	body          []token
-	hasParameters bool
 }
 
 // conditional is an open #if.
@@ -32,8 +27,8 @@ type conditional struct {
 	settled bool // no later branch is read
 }
 
-func preprocess(id string, tokens []token, include includer, b *budget) cursor {
-	p := preprocessor{include: include, budget: b, included: map[string]bool{id: true},
+func preprocess(id string, tokens []token, include includer, into *Definitions) cursor {
+	p := preprocessor{include: include, into: into, budget: into.budget, included: map[string]bool{id: true},
 		macros: map[string]macro{"__ICE_VERSION__": {body: []token{{text: "30800"}}}}}
 	p.file(tokens, 0)
 	return cursor{rest: dropMetadata(p.out)}
@@ -43,14 +38,14 @@ func (p *preprocessor) file(tokens []token, depth int) {
 	open := []conditional{{active: true}}
 	for len(tokens) > 0 {
 		line, top := new(cursor), &open[len(open)-1]
-		line.rest, tokens = cutLine(tokens)
+		line.rest, tokens = cutDirectiveOrText(tokens)
 		for _, t := range line.rest { // also in a branch that is not read
 			p.budget.spend(len(t.text))
 		}
 
 		if !line.accept("#") {
-			for top.active && !line.done() {
-				p.out = p.expand(p.out, line.next(), nil)
+			if top.active {
+				p.out = p.expand(p.out, line.rest, nil)
 			}
 			continue
 		}
@@ -77,6 +72,20 @@ func (p *preprocessor) file(tokens []token, depth int) {
 	if at := open[len(open)-1].at; len(open) > 1 {
 		at.fail("#%s without #endif", at.text)
 	}
+}
+
+// cutDirectiveOrText splits tokens, which must not be empty, after a directive, or else before the next one. The arguments of a
+// macro may span lines.
+func cutDirectiveOrText(tokens []token) (first, rest []token) {
+	if tokens[0].text == "#" {
+		return cutLine(tokens)
+	}
+
+	n := slices.IndexFunc(tokens, func(t token) bool { return t.first && t.text == "#" })
+	if n < 0 {
+		return tokens, nil
+	}
+	return tokens[:n], tokens[n:]
 }
 
 // cutLine splits tokens, which must not be empty, after their first line.
@@ -138,103 +147,6 @@ func join(tokens []token) string {
 		b.WriteString(t.text)
 	}
 	return b.String()
-}
-
-// expand appends a token, or the body of the macro that it names. within lists the macros that are being expanded.
-func (p *preprocessor) expand(dst []token, t token, within []string) []token {
-	p.budget.spend(tokenCost + len(t.text) + 8*len(within))
-	p.expanded++
-
-	m, isMacro := p.macros[t.text]
-	switch {
-	case p.expanded > p.budget.tokenLimit():
-		t.fail("more than %d tokens", p.budget.tokenLimit())
-	case !isMacro || slices.Contains(within, t.text):
-		return append(dst, t)
-	case m.hasParameters:
-		t.fail("the macro %s has parameters, which floe does not support", t.text)
-	case len(within) == maxNesting:
-		t.fail("macros are nested more than %d deep", maxNesting)
-	}
-	within = append(within, t.text)
-	for _, part := range m.body {
-		t.text = part.text
-		dst = p.expand(dst, t, within)
-	}
-	return dst
-}
-
-// holds evaluates the condition of a directive.
-func (p *preprocessor) holds(word token, line *cursor) bool {
-	switch word.text {
-	case "else":
-		return true
-	case "ifdef", "ifndef":
-		_, defined := p.macros[line.name().text]
-		return defined == (word.text == "ifdef")
-	}
-	expression := &cursor{last: word}
-	for !line.done() {
-		t := line.next()
-		if t.text == "defined" {
-			parenthesized := line.accept("(")
-			_, defined := p.macros[line.name().text]
-			if t.text = strconv.FormatInt(truth(defined), 10); parenthesized {
-				line.expect(")")
-			}
-		}
-		expression.rest = p.expand(expression.rest, t, nil)
-	}
-	value := evaluate(expression, 1, 0)
-	if !expression.done() {
-		expression.peek().unexpected("a comparison, && or ||")
-	}
-	return value != 0
-}
-
-var operators = map[string]struct {
-	precedence int
-	apply      func(a, b int64) bool
-}{
-	"||": {1, func(a, b int64) bool { return a != 0 || b != 0 }},
-	"&&": {2, func(a, b int64) bool { return a != 0 && b != 0 }},
-	"==": {3, func(a, b int64) bool { return a == b }},
-	"!=": {3, func(a, b int64) bool { return a != b }},
-	"<":  {4, func(a, b int64) bool { return a < b }},
-	"<=": {4, func(a, b int64) bool { return a <= b }},
-	">":  {4, func(a, b int64) bool { return a > b }},
-	">=": {4, func(a, b int64) bool { return a >= b }},
-}
-
-// evaluate reads an expression whose operators have at least the given precedence. A name that is not a macro is 0.
-func evaluate(c *cursor, precedence, depth int) (value int64) {
-	const unary = 5
-	switch t := c.next(); {
-	case depth > maxNesting:
-		t.fail("the condition is nested more than %d deep", maxNesting)
-	case t.text == "!":
-		value = truth(evaluate(c, unary, depth+1) == 0)
-	case t.text == "(":
-		value = evaluate(c, 1, depth+1)
-		c.expect(")")
-	case !t.isName():
-		var err error
-		if value, err = strconv.ParseInt(strings.TrimRight(t.text, "uUlL"), 0, 64); err != nil {
-			t.unexpected("an integer")
-		}
-	}
-	for operators[c.peek().text].precedence >= precedence {
-		op := operators[c.next().text]
-		value = truth(op.apply(value, evaluate(c, op.precedence+1, depth+1)))
-	}
-	return value
-}
-
-func truth(b bool) int64 {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // dropMetadata removes everything in brackets, which have no other use in Slice. Only "nonmutating" changes an event,

@@ -10,18 +10,17 @@ import (
 
 	"floe/fsm"
 	"floe/transport/ice/proto"
-	"floe/transport/textfile"
 )
 
 // reviewing lets the requests of clients compile one at a time, so that their number does not multiply the memory.
 var reviewing sync.Mutex
 
 // Prepare returns the definitions that a client has sent as the cluster is to store them, or says why they are invalid. It
-// normalizes their line ends, and leaves out an included file that no other includes.
+// normalizes their text, and leaves out an included file that no other includes.
 func Prepare(sent fsm.SetSlice) (*fsm.Slice, error) {
 	sent.Files = slices.Clone(sent.Files)
 	for i := range sent.Files {
-		sent.Files[i].Text = textfile.Normalize(sent.Files[i].Text)
+		sent.Files[i].Text = normalize(sent.Files[i].Text)
 	}
 	stored, err := sent.Checked()
 	if err != nil {
@@ -52,6 +51,22 @@ func Prepare(sent fsm.SetSlice) (*fsm.Slice, error) {
 	return stored, nil
 }
 
+// CheckVersion refuses definitions that a node of a cluster at that version may be unable to compile.
+func CheckVersion(stored *fsm.Slice, version uint32) error {
+	if version >= fsm.Version13 {
+		return nil
+	}
+
+	reviewing.Lock()
+	defer reviewing.Unlock()
+	selection, _ := Compile(stored) // Prepare reports any error
+	if selection == nil || selection.all.needs13 == "" {
+		return nil
+	}
+	return &fsm.Refusal{Kind: fsm.ErrVersion, Detail: fmt.Sprintf("%s needs cluster version %d, the cluster is at %d; upgrade all nodes first",
+		selection.all.needs13, fsm.Version13, version)}
+}
+
 // Difference lists what a change of the definitions does. Its items are sorted, and begin with "file", "operation", "class"
 // or "interface". An operation also changes with the types of its parameters, apart from classes.
 type Difference struct {
@@ -61,6 +76,10 @@ type Difference struct {
 	Ambiguous []string
 	// AmbiguousElsewhere names those that, from now on, have several meanings only on the topics without a choice.
 	AmbiguousElsewhere []string
+	// AmbiguousClasses has the type ids and compact ids that, from now on, stand for several classes.
+	AmbiguousClasses []string
+	// DiffersInIce37 is set if the new definitions test the version of Ice, and Ice 3.7 would read them differently.
+	DiffersInIce37 bool
 	// Breaks is set if an event that could be converted before may now fail, or be converted differently.
 	Breaks bool
 }
@@ -102,7 +121,40 @@ func Compare(before, after *fsm.Slice) Difference {
 			d.Breaks = d.Breaks || was.names[name]
 		}
 	}
+	for _, id := range slices.Sorted(maps.Keys(is.classesByID)) {
+		if len(is.classesByID[id]) > 1 && len(was.classesByID[id]) < 2 {
+			d.AmbiguousClasses = append(d.AmbiguousClasses, id)
+			d.Breaks = d.Breaks || len(was.classesByID[id]) == 1
+		}
+	}
+
+	d.DiffersInIce37 = differsInIce37(after, is)
 	return d
+}
+
+// differsInIce37 reports whether Ice 3.7 makes other operations or classes of the definitions, which may be nil. An event
+// does not reveal the version that its publisher was compiled with.
+func differsInIce37(stored *fsm.Slice, is outline) bool {
+	testsVersion := func(f fsm.SliceFile) bool { return strings.Contains(f.Text, "__ICE_VERSION__") }
+	if stored == nil || !slices.ContainsFunc(stored.Files, testsVersion) {
+		return false
+	}
+
+	older := fsm.Slice{Files: slices.Clone(stored.Files)}
+	for i, f := range older.Files {
+		if !f.Included {
+			older.Files[i].Text = "#define __ICE_VERSION__ 30710\n" + f.Text
+		}
+	}
+	was := outlineOf(&older)
+	if len(was.operations) == 0 { // Ice 3.7 cannot compile them
+		return false
+	}
+
+	var d Difference
+	d.compareItems(was.operations, is.operations)
+	d.compareItems(was.classes, is.classes)
+	return d.Breaks
 }
 
 func (d *Difference) compareChoices(was, is []string) {
@@ -152,6 +204,7 @@ func Operations(stored *fsm.Slice) []string {
 // outline is what a comparison needs of compiled definitions.
 type outline struct {
 	operations, classes items
+	classesByID         map[string][]*definition
 	// These hold the names of operations, without their interfaces; see Difference.
 	names, ambiguous, ambiguousElsewhere map[string]bool
 }
@@ -187,6 +240,7 @@ func outlineOf(stored *fsm.Slice) outline {
 		return o
 	}
 
+	o.classesByID = selection.all.classes.byID
 	for _, d := range selection.all.interfaces {
 		for _, op := range d.operations {
 			o.names[op.name] = true
@@ -212,10 +266,10 @@ func outlineOf(stored *fsm.Slice) outline {
 	return o
 }
 
-// addAmbiguous adds the names of the operations that have several meanings.
+// addAmbiguous adds the names of the operations that can be events, and have several meanings.
 func (s *Definitions) addAmbiguous(to map[string]bool) {
 	for name, distinct := range s.operations {
-		if len(distinct) > 1 {
+		if len(distinct) > 1 && !distinct[0].returns {
 			to[name] = true
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"floe/transport/textfile"
 )
 
 // token is a name with its scope, a number, a string with its quotes, or punctuation.
@@ -35,7 +37,28 @@ func (t token) isName() bool {
 	return s != "" && (s[0] == '_' || 'a' <= s[0]|0x20 && s[0]|0x20 <= 'z')
 }
 
-var tokenPattern = regexp.MustCompile(`^(?:(?:::)?\\?[A-Za-z_]\w*(?:::\\?[A-Za-z_]\w*)*|\.?\d(?:[eE][-+]|[\w.])*|&&|\|\||[<>=!]=|.)`)
+var tokenPattern = regexp.MustCompile(`^(?:(?:::)?\\?[A-Za-z_]\w*(?:::\\?[A-Za-z_]\w*)*|\.?\d(?:[eE][-+]|[\w.])*|&&|\|\||<<|>>|[<>=!]=|.)`)
+
+var (
+	stringOrComment = regexp.MustCompile(`"(?:[^"\\\n]|\\(?s:.))*"?|/\*(?s:.*?)(?:\*/|\z)|//(?:.*\\\n)*.*`)
+	continuation    = regexp.MustCompile(`\\\n([ \t]*)(?://)?`)
+)
+
+// normalize returns the text of a file as it is scanned and stored. In Ice, a // comment that ends in a backslash continues
+// on the next line. That line gets its own //, so nodes of all releases read it alike, and stored text keeps its meaning.
+func normalize(text string) string {
+	text = textfile.Normalize(text)
+	if !strings.Contains(text, "\\\n") {
+		return text
+	}
+
+	return stringOrComment.ReplaceAllStringFunc(text, func(found string) string {
+		if !strings.HasPrefix(found, "//") {
+			return found
+		}
+		return continuation.ReplaceAllString(found, "\\\n$1//")
+	})
+}
 
 // scan splits a file into tokens, and drops its comments. It leaves invalid tokens to the parser, because the
 // preprocessor may skip them.

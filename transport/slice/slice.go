@@ -8,6 +8,7 @@
 package slice
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -31,6 +32,14 @@ type Definitions struct {
 	operations map[string][]*operation // the distinct operations of each name
 	classes    classIndex
 	budget     *budget // set only while a node compiles them
+	needs13    string  // the place and kind of the first syntax that nodes before cluster version 13 refuse
+}
+
+// require13 notes a use of syntax that needs cluster version 13.
+func (s *Definitions) require13(at token, syntax string) {
+	if s.needs13 == "" {
+		s.needs13 = at.place() + ": " + syntax
+	}
 }
 
 // Load reads Slice files, and the *.ice files in and below directories. As in Ice's compilers, each file is read by
@@ -63,15 +72,21 @@ func load(paths []string) (*Definitions, *sources, error) {
 	src.subdirs = slices.Compact(src.subdirs)
 
 	defs := newDefinitions()
+	var invalid []error
+	reported := map[string]bool{} // many files may include the same invalid one
 	for i, path := range files {
 		file, err := src.read(path)
-		if err != nil {
-			return nil, nil, err
+		if err == nil {
+			src.roots = append(src.roots, root{file, names[i]})
+			err = defs.add(file.id, file.tokens, src.include)
 		}
-		src.roots = append(src.roots, root{file, names[i]})
-		if err := defs.add(file.id, file.tokens, src.include); err != nil {
-			return nil, nil, err
+		if err != nil && !reported[err.Error()] {
+			reported[err.Error()] = true
+			invalid = append(invalid, err)
 		}
+	}
+	if len(invalid) > 0 {
+		return nil, nil, errors.Join(invalid...)
 	}
 	return defs, src, nil
 }
@@ -110,16 +125,26 @@ func newDefinitions() *Definitions {
 // add adds the definitions of one file and its includes.
 func (s *Definitions) add(id string, tokens []token, include includer) (err error) {
 	defer catch(&err)
-	p := parser{cursor: preprocess(id, tokens, include, s.budget), into: s, names: map[string]*definition{}}
+	p := parser{cursor: preprocess(id, tokens, include, s), into: s,
+		names: map[string]*definition{}, enumerators: map[string]*definition{}}
 	for !p.done() {
 		p.definition()
 	}
 	return nil
 }
 
+// addOperations adds the operations of an interface or class. One that returns a value cannot be an event, so it counts only
+// if all operations of its name return one.
 func (s *Definitions) addOperations(of *definition) {
 	for _, op := range of.operations {
 		s.budget.spend(operationCost + len(op.owner) + len(op.digest)*len(s.operations[op.name]))
+		if known := s.operations[op.name]; len(known) > 0 && known[0].returns != op.returns {
+			if op.returns {
+				continue
+			}
+			s.operations[op.name] = nil
+		}
+
 		same := func(o *operation) bool { return o.digest == op.digest && o.mode == op.mode }
 		if !slices.ContainsFunc(s.operations[op.name], same) {
 			s.operations[op.name] = append(s.operations[op.name], op)

@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"floe/transport/textfile"
 )
 
 // sources finds and scans the files of this machine.
@@ -96,7 +94,7 @@ func readText(path string) (string, error) {
 	if len(text) > maxFile {
 		return "", fmt.Errorf("%s is larger than %d bytes", path, maxFile)
 	}
-	return textfile.Normalize(string(text)), nil
+	return normalize(string(text)), nil
 }
 
 // include implements includer.

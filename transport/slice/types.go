@@ -31,8 +31,9 @@ type definition struct {
 	name string // with its modules, as in ::Demo::Reading
 	size int    // of an encoded value; 0 if it varies
 	// digest is equal for types whose values are encoded and shown alike.
-	digest  [sha256.Size]byte
-	forward bool // declared, but not yet defined
+	digest        [sha256.Size]byte
+	forward       bool // declared, but not yet defined
+	containsClass bool // in a member or an element, at any depth
 
 	key, element *definition
 	entry        *definition // of a dictionary: a struct with a key and a value
@@ -144,6 +145,7 @@ type operation struct {
 	mode        byte
 	parameters  members
 	digest      [sha256.Size]byte // of the parameters
+	returns     bool              // a value or an output parameter
 }
 
 var (
@@ -164,7 +166,7 @@ func basic(k kind, name string, size int) *definition {
 	return d
 }
 
-// seal computes the digest of a complete definition.
+// seal computes what follows from a complete definition.
 func (d *definition) seal() {
 	b := fmt.Appendf(nil, "%d %d %q %q %x %v", d.kind, d.size, d.key.identity(), d.element.identity(),
 		d.members.digest(), d.enumerators)
@@ -175,6 +177,14 @@ func (d *definition) seal() {
 		b = append(b, d.parent.digest[:]...)
 	}
 	d.digest = sha256.Sum256(b)
+	d.containsClass = d.element.usesClass() || d.members.useClass()
+}
+
+// usesClass reports whether a value of the type, which may be nil, can have a class instance.
+func (d *definition) usesClass() bool { return d != nil && (d.kind == kindClass || d.containsClass) }
+
+func (ms *members) useClass() bool {
+	return slices.ContainsFunc(ms.all[:ms.required], func(m member) bool { return m.of.usesClass() })
 }
 
 // identity stands for a type in the digest of another. A class has only its name there, because it may be recursive.

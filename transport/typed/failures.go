@@ -112,6 +112,8 @@ func (f *failure) finding(name string) finding.Finding {
 	switch {
 	case errors.Is(f.cause, ErrTooLarge), errors.Is(f.cause, slice.ErrClassEncoding):
 		text += "; subscribe to such events without JSON"
+	case errors.Is(f.cause, slice.ErrNotUTF8):
+		text += "; publish strings in UTF-8, or subscribe to such events without JSON"
 	case !errors.Is(f.cause, ErrNoDefinitions): // that error names the command
 		text += "; load their definitions with floe slice load, or subscribe to them without JSON"
 	}

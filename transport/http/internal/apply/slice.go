@@ -170,6 +170,14 @@ func sliceWarnings(d slice.Difference) (warnings []string) {
 		warnings = append(warnings, "several interfaces define these operations differently, so they are converted only on the "+
 			"topics that --interface names: "+brief.List(d.AmbiguousElsewhere, brief.Usual))
 	}
+	if len(d.AmbiguousClasses) > 0 {
+		warnings = append(warnings, "several classes have these compact ids or names, so events with them cannot be converted: "+
+			brief.List(d.AmbiguousClasses, brief.Usual)+"; give each class its own, or load only one of them")
+	}
+	if d.DiffersInIce37 {
+		warnings = append(warnings, "the definitions depend on __ICE_VERSION__, and are read as by Ice 3.8; "+
+			"for programs of Ice 3.7, begin the files with a line such as #define __ICE_VERSION__ 30710")
+	}
 	return warnings
 }
 
