@@ -154,7 +154,7 @@ func differsInIce37(stored *fsm.Slice, is outline) bool {
 	var d Difference
 	d.compareItems(was.operations, is.operations)
 	d.compareItems(was.classes, is.classes)
-	return d.Breaks
+	return d.Breaks || len(d.Added) > 0
 }
 
 func (d *Difference) compareChoices(was, is []string) {
