@@ -2,6 +2,7 @@ package native
 
 import (
 	"bytes"
+	"net/textproto"
 
 	"floe/transport/ice/proto"
 )
@@ -54,7 +55,7 @@ func valueOf(line []byte, name string) (value []byte, found bool) {
 	if !hasName(line, name) {
 		return nil, false
 	}
-	return bytes.Trim(line[len(name)+1:], " \t\r\n"), true
+	return textproto.TrimBytes(line[len(name)+1:]), true
 }
 
 // Event returns the operation and the parameters that an Ice subscriber gets.
