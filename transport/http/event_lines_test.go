@@ -30,7 +30,7 @@ func TestReceivedEventIsPublishedWithItsContext(t *testing.T) {
 		`"topic":"A","context":{"k":"?"},"raw_context":"AQFrAf8="`: "map[k:\xff]",
 		`"topic":"A","cost":0,"mode":0,"context":{"cost":"5x"}`:    "map[cost:5x]",
 		`"topic":"%41","subject":"%41"`:                            "map[]",
-		`"topic":"","data":"","args":{},"time":"2026-01-01T00:00:00Z","via":"B","missed":1,"gap":"g","undecoded":"u"`: "map[]",
+		`"topic":"","data":"","args":null,"time":"2026-01-01T00:00:00Z","via":"B","missed":1,"gap":"g","undecoded":"u"`: "map[]",
 	} {
 		for _, path := range []string{"/v1/events", "/v1/events/lines"} {
 			fake.published = nil
