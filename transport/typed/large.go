@@ -3,8 +3,8 @@ package typed
 import "sync"
 
 const (
-	// largeBytes is the size of the ring of large results.
-	largeBytes = 3 * MaxJSON
+	// largeBytes has room for two of the largest results, each with an event of the default size limit.
+	largeBytes = 2 * (MaxJSON + 1<<20)
 	// largeSlots is several times the number of results that fit, so that few of them share a slot.
 	largeSlots = 1 << 12
 	// pieceBytes is how much of a large result a subscriber takes at a time.
