@@ -169,6 +169,13 @@ func (e *encoder) value(v ref, t *definition) {
 
 // record writes the parameters or a struct.
 func (e *encoder) record(object ref, ms *members) {
+	outer := len(e.given)
+	e.members(object, ms, 0, e.pushFields(object, ms))
+	e.given = e.given[:outer]
+}
+
+// pushFields adds the fields of an object to the stack, and returns them in the order of the encoding.
+func (e *encoder) pushFields(object ref, ms *members) []field {
 	e.expect(object, formObject, "an object")
 	outer := len(e.given)
 	for name, value := range e.doc.fields(object) {
@@ -178,9 +185,7 @@ func (e *encoder) record(object ref, ms *members) {
 		}
 		e.given = pushDoubling(e.given, field{int32(slot), value})
 	}
-
-	e.members(object, ms, 0, e.sortGiven(object, outer))
-	e.given = e.given[:outer]
+	return e.sortGiven(object, outer)
 }
 
 // sortGiven returns the fields of an object, which start at an index of the stack, in the order of the encoding.
@@ -308,7 +313,7 @@ func (e *encoder) sequence(v ref, element *definition) {
 
 func (e *encoder) dictionary(v ref, t *definition) {
 	if !t.scalarKey() {
-		e.sequence(v, t.entry)
+		e.pairs(v, &t.entry.members)
 		return
 	}
 
@@ -329,5 +334,26 @@ func (e *encoder) dictionary(v ref, t *definition) {
 			}
 			index--
 		}
+	}
+}
+
+// pairs writes a dictionary that is given as an array. pair has the members key and value.
+func (e *encoder) pairs(v ref, pair *members) {
+	e.expect(v, formArray, "an array")
+	e.out = proto.AppendSize(e.out, e.doc.length(v))
+	key := members{all: pair.all[:1], required: 1}
+	value := members{all: pair.all[1:], required: 1}
+
+	opened := e.keys.open()
+	for entry := range e.doc.elements(v) {
+		outer, start := len(e.given), len(e.out)
+		rest, _ := e.members(entry, &key, 0, e.pushFields(entry, pair))
+		e.keys.add(e.out[start:])
+		e.members(entry, &value, 1, rest)
+		e.given = e.given[:outer]
+	}
+
+	if index, repeated := e.keys.close(opened); repeated {
+		e.fail(v, "entry %d repeats a key", index)
 	}
 }

@@ -107,3 +107,15 @@ func TestEventsThatNoDefinitionsExplainHaveTheirOwnErrors(t *testing.T) {
 		t.Errorf("Latin-1: %v", err)
 	}
 }
+
+func TestRepeatedStructKeyIsRefused(t *testing.T) {
+	defs := mustParse(t, "struct K { byte a; byte b = 2; } dictionary<K, byte> D; interface I { void f(D d); }")
+	const first = `{"d":[{"key":{"a":1,"b":2},"value":3},`
+	_, err := defs.Encode("f", []byte(first+`{"value":4,"key":{"a":1}}]}`))
+	expectError(t, err, "d: entry 1 repeats a key")
+
+	got, err := defs.Encode("f", []byte(first+`{"value":3,"key":{"a":2}}]}`))
+	if want := encapsulate("02 010203 020203"); err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %x, want %x: %v", got, want, err)
+	}
+}
