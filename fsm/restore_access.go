@@ -39,7 +39,7 @@ func (v *View) accessFrom(cluster string) AccessSource {
 	bootstrappedFrom, _ := v.restoredFrom()
 	switch cluster {
 	case v.ClusterID:
-		return AccessSource{Cluster: cluster, Date: v.accessDate()}
+		return AccessSource{Date: v.accessDate()}
 	case v.AccessSource.Cluster:
 		return v.AccessSource
 	case bootstrappedFrom:

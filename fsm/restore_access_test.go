@@ -209,4 +209,15 @@ func TestClusterThatWasRestoredWhileRunningKnowsTheLineageOfItsAccess(t *testing
 		n := restoredAt(fsm.Version12, changedAt(nodeAt(fsm.Version12), 0, history[:3]...))
 		wantEqual(t, "lineage", n.View().LineageTo(newer.View()), fsm.Apart)
 	})
+
+	t.Run("a stopped restore records a branch only from version 13", func(t *testing.T) {
+		for version, want := range map[uint32]fsm.Lineage{fsm.Version12: fsm.Continues, fsm.Version13: fsm.Apart} {
+			backup := changedAt(nodeAt(version), 0, history[:3]...).View()
+			first, _ := backup.Restored(nil, fsm.CommitRestore{Access: true})
+			branched := changedAt(bootstrappedFrom(t, first), 100, addToken("own", fsm.RoleRead))
+			again, _ := backup.Restored(branched.View(), fsm.CommitRestore{})
+			wantEqual(t, "has a record", again.AccessSource != fsm.AccessSource{}, version == fsm.Version13)
+			wantEqual(t, "lineage", again.LineageTo(newer.View()), want)
+		}
+	})
 }
