@@ -194,29 +194,3 @@ func TestCollectRefusesWhatItCannotStoreUnchanged(t *testing.T) {
 		expectError(t, err, want)
 	}
 }
-
-func TestEachTreeIncludesItsOwnCopy(t *testing.T) {
-	writeFiles(t, map[string]string{
-		"arm/common/State.ice":  "enum State { Idle, Running, Fault }",
-		"base/common/State.ice": "enum State { Idle, Fault, Running }",
-		"base/api/Base.ice":     "#include <common/State.ice>\ninterface Monitor { void changed(State s); }",
-		"base/api/Short.ice":    "#include <State.ice>\ninterface Short { void short(State s); }",
-	})
-	for _, paths := range [][]string{{"arm", "base"}, {"base", "arm"}, {"."}} {
-		for _, defs := range []*Definitions{mustLoad(t, paths...), mustCompile(t, mustCollect(t, paths...))} {
-			expectText(t, defs, "changed", "01", "changed(s=Fault)")
-			expectText(t, defs, "short", "01", "short(s=Fault)")
-		}
-	}
-}
-
-func TestNamedDirectoryPrecedesANearerStaleCopy(t *testing.T) {
-	writeFiles(t, map[string]string{
-		"sdk/S.ice": "enum S { current }", "app/old/S.ice": "enum S { below }", "S.ice": "enum S { above }",
-		"app/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
-	})
-	for _, paths := range [][]string{{"sdk", "app"}, {"app", "sdk"}} {
-		expectText(t, mustLoad(t, paths...), "f", "00", "f(s=current)")
-	}
-	expectText(t, mustLoad(t, "app"), "f", "00", "f(s=below)")
-}

@@ -51,8 +51,8 @@ func Load(paths []string) (*Definitions, error) {
 
 // load is like Load, and also returns the files that it has read.
 func load(paths []string) (*Definitions, *sources, error) {
-	src := &sources{byID: map[string]*source{}, byPath: map[string]*source{}}
-	var files, names []string
+	src := &sources{search: search{known: map[[2]string][]candidate{}}, byID: map[string]*source{}, byPath: map[string]*source{}}
+	var names []string
 	for _, path := range paths {
 		found, dir, err := listFiles(path)
 		if err != nil {
@@ -62,19 +62,13 @@ func load(paths []string) (*Definitions, *sources, error) {
 			name, _ := filepath.Rel(dir, file) // cannot fail: file begins with dir
 			names = append(names, name)
 		}
-		files = append(files, found...)
-		src.named = append(src.named, dir)
+		src.add(dir, found, dir == path)
 	}
-	for _, file := range files {
-		src.subdirs = append(src.subdirs, filepath.Dir(file))
-	}
-	src.named = slices.Compact(src.named)
-	src.subdirs = slices.Compact(src.subdirs)
 
 	defs := newDefinitions()
 	var invalid []error
 	reported := map[string]bool{} // many files may include the same invalid one
-	for i, path := range files {
+	for i, path := range src.files {
 		file, err := src.read(path)
 		if err == nil {
 			src.roots = append(src.roots, root{file, names[i]})

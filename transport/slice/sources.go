@@ -5,14 +5,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
 // sources finds and scans the files of this machine.
 type sources struct {
-	named   []string // the directories that a user has named, and those of the named files
-	subdirs []string // all that contain a file to load
+	search
 
 	byID   map[string]*source
 	byPath map[string]*source
@@ -41,9 +39,6 @@ type inclusion struct {
 	written      string
 	isBeside     bool // it was found relative to the including file
 }
-
-// systemDirs are where Ice's packages install their Slice files.
-var systemDirs = []string{"/usr/share/ice/slice", "/usr/share/slice", "/usr/local/share/ice/slice", "/opt/homebrew/share/ice/slice"}
 
 // standard declares the types of the Ice files that applications commonly include, for machines without Ice.
 var standard = map[string]string{
@@ -100,7 +95,10 @@ func readText(path string) (string, error) {
 // include implements includer.
 func (s *sources) include(written, from string) (id string, tokens []token, err error) {
 	name := strings.ReplaceAll(written, `\`, "/")
-	path, isBeside := s.find(name, filepath.Dir(from))
+	path, isBeside, err := s.find(name, filepath.Dir(from))
+	if err != nil {
+		return "", nil, err
+	}
 	if path == "" {
 		return includeStandard(name, from)
 	}
@@ -114,65 +112,6 @@ func (s *sources) include(written, from string) (id string, tokens []token, err 
 		s.inclusions = append(s.inclusions, inclusion{from: including, target: file, written: name, isBeside: isBeside})
 	}
 	return file.id, file.tokens, nil
-}
-
-// find returns the path of the file that an #include in the directory dir names, or "".
-//
-// A tree's own copy comes first, so that several trees can be loaded in any order. The named directories precede their
-// subdirectories, where a stale copy may be. The user has not chosen the remaining parents, so they come late.
-func (s *sources) find(name, dir string) (path string, isBeside bool) {
-	if filepath.IsAbs(name) {
-		dir = ""
-	}
-	if path := filepath.Join(dir, name); isFile(path) {
-		return path, true
-	}
-	if filepath.IsAbs(name) {
-		return "", false
-	}
-
-	inside, outside := s.parents(dir)
-	for _, candidate := range slices.Concat(inside, s.named, nearestFirst(s.subdirs, dir), outside, systemDirs) {
-		if path := filepath.Join(candidate, name); isFile(path) {
-			return path, false
-		}
-	}
-	return "", false
-}
-
-// parents returns the directories above dir, the nearest first: those within a named directory, and the others.
-func (s *sources) parents(dir string) (inside, outside []string) {
-	for dir, _ = filepath.Abs(dir); dir != filepath.Dir(dir); {
-		dir = filepath.Dir(dir)
-		i := slices.IndexFunc(s.named, func(named string) bool { return filepath.IsLocal(pathBetween(named, dir)) })
-		if i < 0 {
-			outside = append(outside, dir)
-		} else { // spelled as the user has, for errors
-			inside = append(inside, filepath.Join(s.named[i], pathBetween(s.named[i], dir)))
-		}
-	}
-	return inside, outside
-}
-
-// nearestFirst sorts directories by how far one must go up from another to reach them.
-func nearestFirst(dirs []string, from string) []string {
-	levels := map[string]int{}
-	for _, dir := range dirs {
-		for part := range strings.SplitSeq(pathBetween(from, dir), string(filepath.Separator)) {
-			if part == ".." {
-				levels[dir]++
-			}
-		}
-	}
-	return slices.SortedStableFunc(slices.Values(dirs), func(a, b string) int { return levels[a] - levels[b] })
-}
-
-// pathBetween returns the relative path from one directory to another, or "" if there is none.
-func pathBetween(from, to string) string {
-	from, _ = filepath.Abs(from)
-	to, _ = filepath.Abs(to)
-	relative, _ := filepath.Rel(from, to)
-	return relative
 }
 
 // includeStandard is an includer that reads no file.
