@@ -58,6 +58,29 @@ func TestLoadContinuesACommentAndStoredTextKeepsItsMeaning(t *testing.T) {
 	}
 }
 
+func TestLoadDefinesIceVersionAndStoredTextKeepsItsMeaning(t *testing.T) {
+	const kept = "#include <ICE_VERSION.ice>\nconst string MY_ICE_VERSION = \"ICE_VERSION\"; // ICE_VERSION\n#define ICE_VERSION __ICE_VERSION__\n"
+	if got := normalize(kept); got != kept {
+		t.Errorf("got %q", got)
+	}
+
+	const text = "interface I {\n#if ICE_VERSION >= 30700\nvoid now();\n#else\nvoid old();\n#endif\n}"
+	writeFiles(t, map[string]string{"A.ice": text})
+	earlier := fsm.Slice(oneFile(text))
+	for stored, want := range map[*fsm.Slice]string{
+		mustPrepare(t, text): "::I::now()", mustCollect(t, "A.ice"): "::I::now()", &earlier: "::I::old()",
+		mustPrepare(t, "#define ICE_VERSION 30600\n"+text): "::I::old()",
+	} {
+		if got := Operations(stored); !slices.Equal(got, []string{want}) || CheckVersion(stored, fsm.Version12) != nil {
+			t.Errorf("%+v: got %q", stored, got)
+		}
+	}
+
+	if !Compare(nil, mustPrepare(t, strings.Replace(text, "30700", "30800", 1))).DiffersInIce37 {
+		t.Error("no dependence on the version is reported")
+	}
+}
+
 func TestCompareReportsADependenceOnTheVersionOfIce(t *testing.T) {
 	const text = "#if __ICE_VERSION__ >= 30800\n#define T long\n#else\n#define T int\n#endif\ninterface I { void f(T t); }"
 	for text, want := range map[string]bool{

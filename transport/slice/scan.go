@@ -42,12 +42,34 @@ var tokenPattern = regexp.MustCompile(`^(?:(?:::)?\\?[A-Za-z_]\w*(?:::\\?[A-Za-z
 var (
 	stringOrComment = regexp.MustCompile(`"(?:[^"\\\n]|\\(?s:.))*"?|/\*(?s:.*?)(?:\*/|\z)|//(?:.*\\\n)*.*`)
 	continuation    = regexp.MustCompile(`\\\n([ \t]*)(?://)?`)
+
+	// The name stays in a path, and where its replacement would define a macro as itself.
+	versionOrOtherText = regexp.MustCompile(stringOrComment.String() +
+		`|#\s*include\s*<.*?>|#\s*define\s+ICE_VERSION[\s(]+__ICE_VERSION__|\bICE_VERSION\b`)
 )
 
-// normalize returns the text of a file as it is scanned and stored. In Ice, a // comment that ends in a backslash continues
-// on the next line. That line gets its own //, so nodes of all releases read it alike, and stored text keeps its meaning.
+// normalize returns the text of a file as it is scanned and stored. It spells out what Ice means, so nodes of all releases
+// read it alike, and stored text keeps its meaning.
 func normalize(text string) string {
-	text = textfile.Normalize(text)
+	return renameVersion(continueComments(textfile.Normalize(text)))
+}
+
+// renameVersion replaces ICE_VERSION, which Ice's compilers also define, by the name that all nodes know.
+func renameVersion(text string) string {
+	if !strings.Contains(text, "ICE_VERSION") {
+		return text
+	}
+
+	return versionOrOtherText.ReplaceAllStringFunc(text, func(found string) string {
+		if found == "ICE_VERSION" {
+			return "__ICE_VERSION__"
+		}
+		return found
+	})
+}
+
+// continueComments gives its own // to the line after a // comment that ends in a backslash.
+func continueComments(text string) string {
 	if !strings.Contains(text, "\\\n") {
 		return text
 	}
