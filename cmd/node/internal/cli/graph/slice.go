@@ -107,6 +107,9 @@ func sliceFlow(s *command.Session, unchanged string, send func(check bool, ifPla
 	plan := func() (_ command.Preview, err error) {
 		planned, err = send(true, "")
 		return command.Preview{Value: planned, Consent: consent(planned), Show: func(s *command.Session) {
+			if s.JSON { // the load is refused, and stdout is only for JSON
+				s = s.OnStderr()
+			}
 			show(s, planned)
 			s.PrintWarnings(planned.Warnings)
 		}}, err
