@@ -45,6 +45,8 @@ type Policy struct {
 	Retry time.Duration `codec:"r,omitempty"`
 	// Receipts makes floe answer each NATS request to the topic itself, once the event is on disk. It needs [Version11].
 	Receipts bool `codec:"c,omitempty"`
+	// Latest makes the topic hold the last event of each operation and key; see [View.LatestSince]. It needs [Version13].
+	Latest bool `codec:"l,omitempty"`
 }
 
 // String returns the pattern, if any, and the flags of floe policy set.
@@ -61,6 +63,9 @@ func (p Policy) String() string {
 	}
 	if p.Receipts {
 		text += " --receipts"
+	}
+	if p.Latest {
+		text += " --latest"
 	}
 	if p.MaxAge != 0 {
 		text += " --max-age " + DurationText(p.MaxAge)
@@ -108,8 +113,10 @@ func (p Policy) Check() error {
 		problem = "--retry needs --durable"
 	case p.Receipts && !p.Durable:
 		problem = "--receipts needs --durable"
-	case !p.Durable && p.MaxAge == 0:
-		problem = "it needs --durable or --max-age"
+	case p.Latest && p.Durable:
+		problem = "--latest and --durable exclude each other"
+	case !p.Durable && !p.Latest && p.MaxAge == 0:
+		problem = "it needs --durable, --latest or --max-age"
 	case outOfRange(p.Keep) || outOfRange(p.Retry) || outOfRange(p.MaxAge):
 		problem = fmt.Sprintf("a duration must be from %v to %s", minPolicyTime, DurationText(maxPolicyTime))
 	default:
@@ -118,8 +125,8 @@ func (p Policy) Check() error {
 	return &Refusal{Kind: ErrPolicy, Name: fmt.Sprintf("%.100s", p.Pattern), Detail: problem}
 }
 
-// PolicyOf combines the policies that match a topic, which need not exist. It is durable, unlimited, or has receipts, if
-// any is or does. It has the longest Keep and Retry and the shortest MaxAge. The result has no pattern, and is zero if no
+// PolicyOf combines the policies that match a topic, which need not exist. It is durable or unlimited, or has receipts or
+// Latest, if any is or does. It has the longest Keep and Retry and the shortest MaxAge. The result has no pattern, and is zero if no
 // policy matches.
 func (v *View) PolicyOf(topic string) (all Policy) {
 	v.eachPolicyOf(topic, all.add)
@@ -180,6 +187,7 @@ func (p *Policy) add(other Policy) {
 	}
 	p.Durable = p.Durable || other.Durable
 	p.Receipts = p.Receipts || other.Receipts
+	p.Latest = p.Latest || other.Latest
 	p.Retry = max(p.Retry, other.Retry)
 	if other.MaxAge > 0 && (p.MaxAge == 0 || other.MaxAge < p.MaxAge) {
 		p.MaxAge = other.MaxAge

@@ -305,6 +305,7 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	next.Grants = cluster.Grants
 	next.accessChangedAt = cluster.accessChangedAt
 	next.AccessSource = cluster.AccessSource
+	next.LatestPeriods = continuedPeriods(cluster.LatestPeriods, v.latestPolicies(), max(at, v.Index+v.Shift))
 	next.automaticChanges = cluster.automaticChanges
 	next.FromBackup = cluster.FromBackup
 	next.Restoration = cluster.Restoration

@@ -100,7 +100,8 @@ type snapshotHeader struct {
 	Slice *Slice `codec:"sl,omitempty"`
 
 	// Added in cluster version 13.
-	AccessSource *AccessSource `codec:"as,omitempty"`
+	AccessSource  *AccessSource  `codec:"as,omitempty"`
+	LatestPeriods []LatestPeriod `codec:"lp,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -178,6 +179,7 @@ func (p *snapshot) encode(enc *recordEncoder) {
 	head.Credentials = v.hasCredentials()
 	head.Destroyed = v.destroyed
 	head.Slice = v.Slice
+	head.LatestPeriods = v.LatestPeriods
 	head.Departed = v.Departed
 	head.AccessAt = v.accessChangedAt
 	if v.AccessSource != (AccessSource{}) {
@@ -340,7 +342,7 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: routes: %v", ErrSnapshot, err)
 	}
-	if err := errors.Join(checkTokens(head.Tokens), checkPolicies(head.Policies)); err != nil {
+	if err := errors.Join(checkTokens(head.Tokens), checkPolicies(head.Policies), checkLatestPeriods(head.LatestPeriods)); err != nil {
 		return nil, nil, err
 	}
 	view := &View{
@@ -361,6 +363,7 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 			return nil, nil, fmt.Errorf("%w: %v", ErrSnapshot, err)
 		}
 	}
+	view.LatestPeriods = head.LatestPeriods
 	view.Departed = head.Departed
 	view.accessChangedAt = head.AccessAt
 	if head.AccessSource != nil {

@@ -15,6 +15,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -219,7 +220,7 @@ func (d *draft) try(op Op) (next View, result Result, err error) {
 	}
 	result, refused := op.apply(d)
 	if refused == nil {
-		refused = d.checkGroupsStayDurable(&v)
+		refused = cmp.Or(d.checkGroupsStayDurable(&v), d.followLatestPolicies(&v))
 	}
 	if refused != nil {
 		return v, Result{Refused: refusal(refused)}, nil

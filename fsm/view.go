@@ -44,6 +44,8 @@ type View struct {
 	Access AccessIndexes
 	// Policies are the delivery policies, sorted by pattern.
 	Policies []Policy
+	// LatestPeriods are sorted by pattern. There are none unless a policy has Latest.
+	LatestPeriods []LatestPeriod
 	// Slice is nil without definitions. It points to a new record after each change, and needs [Version12].
 	Slice *Slice
 	// History lists the recent changes.

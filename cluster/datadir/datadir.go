@@ -58,6 +58,7 @@ var table = []row{
 	{"links.json", ofCluster},         // the nodes of other clusters that receive its links
 	{"pending-apps", ofCluster},       // RMR registrations that are not committed yet
 	{"durable-spool", ofSpool},        // which spool has durable events
+	{"latest-values", ofCluster},      // the latest values, from a stop until the next start
 	{"losses.json", ofCluster},        // the lost events that the status lists
 	{"token-request.json", ofCluster}, // a request for a token from the node's machine
 	{"missed-withdrawal", ofCluster},  // a withdrawal of access that the node has not applied

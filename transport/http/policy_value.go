@@ -17,6 +17,7 @@ func PolicyToAPI(p fsm.Policy) api.Policy {
 		MaxAgeSeconds: p.MaxAge.Seconds(),
 		RetrySeconds:  p.Retry.Seconds(),
 		Receipts:      p.Receipts,
+		Latest:        p.Latest,
 	}
 }
 
@@ -29,6 +30,7 @@ func PolicyFromAPI(p api.Policy) fsm.Policy {
 		MaxAge:   policyDuration(p.MaxAgeSeconds),
 		Retry:    policyDuration(p.RetrySeconds),
 		Receipts: p.Receipts,
+		Latest:   p.Latest,
 	}
 }
 

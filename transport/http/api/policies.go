@@ -22,6 +22,9 @@ type Policy struct {
 	RetrySeconds float64 `json:"retry_seconds,omitempty"`
 	// Receipts makes floe answer each NATS request to the topic itself, once the event is on disk. It needs Durable.
 	Receipts bool `json:"receipts,omitempty"`
+	// Latest makes the topic hold the last event of each operation and floe.key, which every new subscriber gets first. It
+	// excludes Durable.
+	Latest bool `json:"latest,omitempty"`
 	// Warning is set in the response to setting a policy that may not do what was meant.
 	Warning string `json:"warning,omitempty"`
 }

@@ -86,6 +86,7 @@ func (d *desiredSettings) addPolicy(at place, args []string) error {
 		f.DurationVar(&p.Keep, "keep", 0, "")
 		f.DurationVar(&p.Retry, "retry", 0, "")
 		f.BoolVar(&p.Receipts, "receipts", false, "")
+		f.BoolVar(&p.Latest, "latest", false, "")
 		f.DurationVar(&p.MaxAge, "max-age", 0, "")
 	})
 	if err == nil {

@@ -51,10 +51,11 @@ js.Publish works, and no subscriber can reply.`,
 				never.Text = ""
 				f.Var(never, "retry", "with --durable, repeat an event that a subscriber fails on for this long, then set it aside")
 				f.Bool("receipts", false, "with --durable, answer each NATS request once its event is on disk")
+				f.Bool("latest", false, "hold the last event of each operation and floe.key for new subscribers")
 				unlimited := flagvalue.Duration(0)
 				unlimited.Text = ""
 				f.Var(unlimited, "max-age", "drop events that have waited for longer than this")
-				for _, name := range []string{"durable", "keep", "retry", "receipts", "max-age"} {
+				for _, name := range []string{"durable", "keep", "retry", "receipts", "latest", "max-age"} {
 					flagvalue.MarkNotInherited(f, name)
 				}
 			},
@@ -101,7 +102,7 @@ func policyDiff(old, next fsm.Policy) (lines []string) {
 
 func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) error {
 	p := fsm.Policy{Pattern: c.Args[0], Durable: c.Bool("durable"), Keep: c.Duration("keep"), MaxAge: c.Duration("max-age"),
-		Retry: c.Duration("retry"), Receipts: c.Bool("receipts")}
+		Retry: c.Duration("retry"), Receipts: c.Bool("receipts"), Latest: c.Bool("latest")}
 	if err := p.Check(); err != nil {
 		return command.Usagef("%v", err)
 	}
