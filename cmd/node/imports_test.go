@@ -15,7 +15,7 @@ import (
 const (
 	state = " fsm topics/... routing/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
-	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/atomicfile cluster/finding cluster/helddir cluster/wake cluster/presence transport/clients transport/resolve transport/standing transport/slice/... transport/typed "
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/atomicfile cluster/finding cluster/helddir cluster/wake cluster/presence transport/clients transport/resolve transport/standing transport/slice/... transport/typed transport/latest "
 )
 
 // allowed lists the packages of this module that product code may import. A package
@@ -40,6 +40,7 @@ var allowed = map[string]string{
 	"transport/ice/proto":    "",
 	"transport/ice/server":   support + "topics/access transport/certs transport/ice/internal/...",
 	"transport/internal":     "transport/internal/... transport/seldom cluster/atomicfile cluster/helddir cluster/wake",
+	"transport/latest":       state + "cluster/atomicfile cluster/finding cluster/helddir cluster/wake transport/ice/proto",
 	"transport/native":       state + support + "transport/delivery",
 	"transport/nats":         state + support + "transport/certs transport/delivery transport/native",
 	"transport/nbi":          state + support + "transport/nbi/internal/...",

@@ -57,7 +57,7 @@ func durableLogsOf(receivers []*Receiver) durableLogs {
 func (t *Topic) noteDurable(f *fanout, v *fsm.View) {
 	f.policies, f.ownLogs = policiesOf(v), durableLogsOf(f.own)
 	policy := v.PolicyOf(t.name)
-	f.stamps, f.receipts = policy.Durable, policy.Receipts
+	f.stamps, f.receipts = policy.Durable, policy.Receipts || policy.Latest
 	f.durable = f.stamps || f.ownLogs.count > 0
 	for i := range f.hops {
 		f.hops[i].logs = durableLogsOf(f.hops[i].receivers)
@@ -254,7 +254,7 @@ func WithBurst(ctx context.Context, b *Burst) context.Context {
 // PublishAndConfirm is like [Topic.Publish], and returns nil once the event may be acknowledged.
 func (t *Topic) PublishAndConfirm(ctx context.Context, ev *Event) error {
 	f := t.current()
-	if !f.durable {
+	if !f.durable && !f.latest {
 		t.publish(f, ev, nil, t.hub.sink)
 		return nil
 	}

@@ -25,8 +25,11 @@ type fanout struct {
 	ownLogs  durableLogs
 	durable  bool // events have to pass Topic.admit
 	stamps   bool // the topic itself is durable
-	receipts bool // the topic's policy has Receipts
+	receipts bool // floe answers requests itself
 	gone     bool // the topic or the hub has ended
+
+	latest        bool // the topic holds values
+	reachesValues bool // it does, or the target of a link does
 }
 
 // hop is one link out of the topic.
@@ -37,6 +40,7 @@ type hop struct {
 	groups    []string  // names the durable queue groups among receivers
 	passed    *meter
 	logs      durableLogs
+	latest    bool // the target is in this cluster, and holds values
 }
 
 func (f *fanout) subscriber(id topics.Identity) *Receiver { return f.byIdentity()[id] }
@@ -87,6 +91,7 @@ func (t *Topic) build(v *fsm.View) *fanout {
 		f.hops = t.hopsOf(v, f.plan)
 	}
 	t.noteDurable(f, v)
+	f.noteValues(v.LatestSince)
 	own := f.own // the closure must not keep f alive
 	f.byIdentity = sync.OnceValue(func() map[topics.Identity]*Receiver {
 		m := make(map[topics.Identity]*Receiver, len(own))
@@ -173,11 +178,13 @@ func retries(s *topics.Subscription) int {
 func (t *Topic) externalLink(v *fsm.View, g *topics.Topic, l *topics.Link) *Receiver {
 	old := t.receivers[l.Serial]
 	if old != nil && sameTarget(old.remote, l.Remote) {
+		old.setCost(l.Cost)
 		return old
 	}
 	r := t.newReceiver(v, l.Remote.Identity, l.Serial, l.Remote.Proxy)
 	r.link = true
 	r.remote = l.Remote
+	r.cost = l.Cost
 	r.failures.setRetries(-1)
 	if m := l.Remote.Messages; m != nil {
 		r.sender = newMessageSender(r, *m)

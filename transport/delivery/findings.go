@@ -14,6 +14,7 @@ func (h *Hub) Findings() finding.List {
 		h.locatorProblems(),
 		h.spoolProblems(),
 		h.recentLosses(),
+		h.Values().Findings(),
 		stuckProblems(ailments),
 		h.failedProblems(),
 		finding.Of(finding.DeliveryStuck, h.copyProblems()...),

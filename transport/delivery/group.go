@@ -89,11 +89,11 @@ func (a ailment) describeGroup() string {
 	return fmt.Sprintf("%s keeps failing on %s: %s", who, what, a.explainFailure(next))
 }
 
-// MayReachWorkers reports whether the topic's events can reach a durable queue group. Those of another floe cluster are
-// not known here, so a durable link to one counts.
+// MayReachWorkers reports whether a NATS message can reach NATS clients as the event that is made from it: as a value, or in a
+// durable queue group. The groups of another floe cluster are not known here, so a durable link to one counts.
 func (t *Topic) MayReachWorkers() bool {
 	f := t.current()
-	return len(f.groups) > 0 || slices.ContainsFunc(f.hops, func(h hop) bool {
+	return f.reachesValues || len(f.groups) > 0 || slices.ContainsFunc(f.hops, func(h hop) bool {
 		toCluster := h.target == 0 && h.logs.count > 0 && h.receivers[0].remote.Cluster != ""
 		return len(h.groups) > 0 || toCluster
 	})

@@ -19,6 +19,7 @@ import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/ice/proto"
+	"floe/transport/latest"
 	"floe/transport/seldom"
 )
 
@@ -44,6 +45,9 @@ type Tap interface {
 	Wants(id topics.ID) bool
 	// Push passes on an event that was published on the topic or reached it over a link.
 	Push(id topics.ID, ev *Event)
+	// PushValues passes on the changed values of a topic, for this node's subscribers. It must not keep the list. b is that of
+	// a publisher on this node, or nil.
+	PushValues(t latest.Topic, values []latest.Value, b *Burst)
 }
 
 // Config configures a [Hub]. Cluster and Opener are required.
@@ -75,6 +79,8 @@ type Config struct {
 	Log hclog.Logger
 	// Budget limits all queues together. The default has DefaultMemory and no spool.
 	Budget *Budget
+	// Values holds the latest values. The hub becomes its watcher. The default is a store without other nodes or a limit.
+	Values *latest.Store
 	// Queue limits each subscriber's queue. By default only Budget applies.
 	Queue Limits
 	// LinkQueue limits the queue of each link that leaves the cluster. Its policy is always DropOldest.
@@ -102,6 +108,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Budget == nil {
 		c.Budget = NewBudget(BudgetConfig{Log: c.Log})
+	}
+	if c.Values == nil {
+		c.Values = latest.NewStore(latest.Config{View: c.Cluster.View})
 	}
 	c.LinkQueue.Policy = DropOldest
 	c.Interval = cmp.Or(max(c.Interval, 0), time.Minute)
@@ -133,6 +142,8 @@ type Hub struct {
 	orphanWork   wake.Signal          // see watchOrphans
 	refusalLines seldom.Lines[uint64] // by serial
 	oddCosts     oddCosts
+	feeding      atomic.Bool // receivers may get values: from Resume until Suspend
+	feedingBegun wake.Signal
 
 	mu      sync.Mutex
 	open    map[*Topic]struct{} // topics that have receivers
@@ -169,6 +180,8 @@ func New(config Config) *Hub {
 		open: make(map[*Topic]struct{}), idPrefix: rand.Text()[:16] + "-", policyWork: wake.NewSignal(),
 		orphanWork: wake.NewSignal(), removals: newRemovals(), discards: discardQueue{added: wake.NewSignal()},
 	}
+	h.feedingBegun = wake.NewSignal()
+	config.Values.Watch(h.valuesChanged)
 	h.adopted.L = &h.mu
 	h.period.Store(1)
 	h.limits.Store(&config.Queue)
@@ -243,6 +256,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	wg.Go(func() { h.checkPolicies(ctx) })
 	wg.Go(func() { h.pruneAfterChanges(ctx) })
 	wg.Go(func() { h.countPeriods(ctx) })
+	wg.Go(func() { h.followValues(ctx) })
 	for ctx.Err() == nil {
 		changed := h.cluster.Changed()
 		h.sweep()

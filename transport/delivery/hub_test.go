@@ -24,6 +24,7 @@ import (
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/ice/proto"
+	"floe/transport/latest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(virtual.TempInMemory{M: m}) }
@@ -625,3 +626,7 @@ func TestReaperLimitsRemovalsPerProposal(t *testing.T) {
 		}
 	}
 }
+
+func (*fakeTap) PushValues(latest.Topic, []latest.Value, *Burst) {}
+
+func (*fakeTap) PutForGroups(topics.ID, string, *Event, *Burst) {}

@@ -54,7 +54,7 @@ func (q *Queue) preload() backlog.State {
 	if !q.limits.set() {
 		return q.cursor.Preload(0)
 	}
-	return q.cursor.Preload(q.window - q.inFlight)
+	return q.cursor.Preload(max(0, q.window-q.inFlight))
 }
 
 // full reports whether adding ev would exceed a limit.
@@ -68,7 +68,7 @@ func (q *Queue) trim() bool {
 	if !q.limits.set() {
 		return false
 	}
-	n := q.cursor.Trim(q.window-q.inFlight, q.limits.Events, q.limits.Bytes)
+	n := q.cursor.Trim(max(0, q.window-q.inFlight), q.limits.Events, q.limits.Bytes)
 	if n > 0 {
 		q.outcomes.Dropped[QueueFull] += uint64(n)
 		q.read()

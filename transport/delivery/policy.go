@@ -51,7 +51,7 @@ func (r *Receiver) Durable() bool { return r.durable.Load() }
 // storesNewEvents reports whether an event must be stored before the receiver gets it. If the policy has ended and the
 // spool is off, new events wait in memory behind the stored ones. The hub's lock must be held.
 func (r *Receiver) storesNewEvents() bool {
-	return r.Durable() && (r.durableUntil == 0 || r.hub.budget.config.SpoolBytes > 0)
+	return r.Durable() && !r.CarriesValues() && (r.durableUntil == 0 || r.hub.budget.config.SpoolBytes > 0)
 }
 
 // Retry returns how long an event that the receiver fails on is repeated, or 0 if its policy sets no time.
@@ -88,7 +88,7 @@ func (h *Hub) followPolicies(v *fsm.View) {
 
 // setPolicy needs the hub's lock.
 func (r *Receiver) setPolicy(p topicPolicy) {
-	if unaffected := p == (topicPolicy{}) && !r.Durable() && r.MaxAge() == 0; unaffected {
+	if unaffected := p == (topicPolicy{}) && !r.Durable() && r.MaxAge() == 0 && !r.CarriesValues(); unaffected {
 		return
 	}
 	if p.Durable && r.canBeDurable() {
@@ -101,6 +101,7 @@ func (r *Receiver) setPolicy(p topicPolicy) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.followLatest(p.Latest)
 	r.maxAge.Store(int64(p.MaxAge))
 	r.queue.maxAge = p.MaxAge
 	r.queue.cursor.SetMaxAge(p.MaxAge)
@@ -241,7 +242,7 @@ func (r *Receiver) DropExpired(events []*Event) []*Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	q := r.queue
-	if q.maxAge == 0 || r.failures.state == closed {
+	if q.maxAge == 0 || q.holdsValues || r.failures.state == closed {
 		return events
 	}
 	return slices.DeleteFunc(events, func(ev *Event) bool {

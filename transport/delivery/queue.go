@@ -32,7 +32,9 @@ type Queue struct {
 
 	sent     *sentList // in flight, kept to account for their memory; nil if there are none
 	inFlight int
-	outcomes Counts // only Delivered and Dropped, without what the budget dropped
+	// holdsValues is set while those in flight are latest values, which are in no log; see value_feed.go.
+	holdsValues bool
+	outcomes    Counts // only Delivered and Dropped, without what the budget dropped
 	// overrun is set when events were dropped under the policy RemoveSubscriber.
 	overrun bool
 	durable bool
@@ -212,8 +214,11 @@ func (q *Queue) finish(n int, reuse bool) {
 	if q.sent == nil {
 		return
 	}
+	if q.holdsValues || q.receiver != nil && q.receiver.feed != nil {
+		defer q.receiver.noteFinished(n)
+	}
 	sent, i := q.sent.entries(), 0
-	if q.durable {
+	if q.durable && !q.holdsValues {
 		q.cursor.Confirm(sent[:min(n, len(sent))])
 	}
 	for ; n > 0 && i < len(sent); i++ {
@@ -269,6 +274,11 @@ func (q *Queue) recall() {
 // Return puts in-flight events back at the front of the queue. They must be in the order in which they were taken. They
 // keep their arrival times; at is used if a time is unknown.
 func (q *Queue) Return(events []*Event, at int64) {
+	if q.holdsValues {
+		q.receiver.returnValues(len(events))
+		return
+	}
+
 	q.enforce()
 	entries := make([]backlog.Entry, len(events))
 	for i, ev := range slices.Backward(events) {

@@ -53,6 +53,10 @@ type Receiver struct {
 	episode  uint64
 	address  string
 
+	feed          *valueFeed // nil unless its topic holds values
+	carriesValues atomic.Bool
+	cost          int32 // of a link
+
 	refused []Refusal // in flight until they are set aside; see refused.go
 	// replayedUntil is the arrival time of the latest event that was replayed, or 0.
 	replayedUntil atomic.Int64
@@ -112,8 +116,11 @@ const inEpisode = ^uint64(0)
 func (r *Receiver) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.sending() {
+	if !r.sending() || r.queue.holdsValues {
 		return dst
+	}
+	if r.mayTakeValues() {
+		return r.takeValues(dst, maxEvents, maxBytes)
 	}
 	if r.queue.durable && r.queue.inFlight == 0 {
 		r.failures.expectReply(time.Now())
@@ -129,7 +136,7 @@ func (r *Receiver) Rest() bool {
 	if !r.failures.active() {
 		return true
 	}
-	if r.sending() && !r.queue.cursor.Rest() {
+	if r.sending() && !r.queue.holdsValues && (!r.queue.cursor.Rest() || r.lacksValues()) {
 		if r.batches {
 			r.setAlarm(true)
 		}
@@ -159,7 +166,7 @@ func (r *Receiver) endEpisode() {
 // event wakes it.
 func (r *Receiver) wakeIfQueued() {
 	r.mu.Lock()
-	queued := !r.queue.cursor.Rest() || r.queue.inFlight > 0
+	queued := !r.queue.cursor.Rest() || r.queue.inFlight > 0 || r.lacksValues()
 	r.mu.Unlock()
 	if queued {
 		r.notice(nil, false)
@@ -172,6 +179,9 @@ func (r *Receiver) close(reason Reason) Counts {
 	r.stopTimer()
 	r.failures.end(closed)
 	r.countFailing()
+	if r.queue.holdsValues {
+		r.queue.recall()
+	}
 	var last [][]byte
 	finisher, finishes := r.sender.(Finisher)
 	if finishes && r.finish && reason == Removed {
@@ -217,6 +227,9 @@ func (r *Receiver) unsent() (n int, sending bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n = int(r.queue.Counts().Queued)
+	if r.queue.holdsValues { // the store keeps them
+		n -= r.queue.inFlight
+	}
 	onlyRepeats := group.Full || group.Waiting > 0 && group.Waiting >= n
 	return n, r.sending() && !onlyRepeats
 }

@@ -116,6 +116,7 @@ func (s *savedBacklog) events() int { return s.cursor.State().Events + len(s.Hel
 // before the first event is published. Backlogs of receivers that were removed meanwhile are dropped or set aside. If the state is
 // empty or too old to tell, they are kept until it has caught up.
 func (h *Hub) Resume() {
+	defer h.beginFeeding()
 	h.mu.Lock()
 	h.resumed = true
 	h.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 // Suspend stops handing events to senders, so that in-flight events can complete before [Hub.Save]. Publishing must
 // have stopped.
 func (h *Hub) Suspend() {
+	h.feeding.Store(false)
 	h.mu.Lock()
 	h.suspended = true
 	h.mu.Unlock()
@@ -95,6 +96,10 @@ func (h *Hub) flushSenders() (left int, sending bool) {
 			sending = true
 			r.sender.Urge()
 		}
+
+		r.mu.Lock()
+		sending = sending || r.sendsValues()
+		r.mu.Unlock()
 	}
 	return left, sending
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync"
 
+	"floe/fsm"
 	"floe/topics"
 	"floe/transport/ice/proto"
 )
@@ -16,6 +17,8 @@ type Sink interface {
 	// It leaves out the queue groups in except, which get the event from their backlogs. except comes from the fan-out
 	// that queued the event, so that a concurrent declaration neither doubles nor loses it.
 	Put(except []string, id topics.ID, name string, ev *Event, b *Burst, wait bool)
+	// PutForGroups is like Put for a topic that holds values. Only its queue groups get the event.
+	PutForGroups(id topics.ID, name string, ev *Event, b *Burst)
 }
 
 // bundlingSink is a Sink that also takes many events at once, without an [Event] for each.
@@ -27,6 +30,7 @@ type bundlingSink interface {
 type noSink struct{}
 
 func (noSink) Put([]string, topics.ID, string, *Event, *Burst, bool) {}
+func (noSink) PutForGroups(topics.ID, string, *Event, *Burst)        {}
 func (noSink) PutAll(topics.ID, string, []proto.Event, *Burst)       {}
 
 // Lookup is like [Hub.Topic]. It also reports whether an event published now would reach only the sink, and only under
@@ -55,7 +59,7 @@ func (t *Topic) isObserved() bool {
 // and reports false. Each event must have an encapsulation.
 func (t *Topic) DeliverToSink(events []proto.Event, b *Burst) bool {
 	f := t.current()
-	if f.durable || len(f.own) > 0 || t.isObserved() {
+	if f.durable || f.latest || len(f.own) > 0 || t.isObserved() {
 		return false
 	}
 	t.arrived.add(uint64(len(events)), t.hub.period.Load())
@@ -63,24 +67,26 @@ func (t *Topic) DeliverToSink(events []proto.Event, b *Burst) bool {
 	return true
 }
 
-// nameCache caches topic lookups for one version of the graph. With many topics, a map is several times faster than the
+// nameCache caches topic lookups for one version of the graph and the policies. With many topics, a map is several times faster than the
 // graph's tree.
 type nameCache struct {
 	sync.RWMutex
-	graph  *topics.Graph
-	topics map[string]namedTopic
+	graph    *topics.Graph
+	policies *fsm.Policy // see policiesOf
+	topics   map[string]namedTopic
 }
 
 type namedTopic struct {
 	topic *Topic
-	bare  bool // the topic has no subscriptions and no links
+	bare  bool // the topic has no subscriptions and no links, and holds no values
 }
 
 func (h *Hub) lookUp(name string) namedTopic {
-	c, graph := &h.names, h.cluster.View().Graph
+	c, v := &h.names, h.cluster.View()
+	graph, policies := v.Graph, policiesOf(v)
 	c.RLock()
 	found, ok := c.topics[name]
-	ok = ok && c.graph == graph
+	ok = ok && c.graph == graph && c.policies == policies
 	c.RUnlock()
 	if ok {
 		return found
@@ -89,11 +95,11 @@ func (h *Hub) lookUp(name string) namedTopic {
 	if t == nil {
 		return namedTopic{}
 	}
-	found = namedTopic{h.handle(t), len(t.Subscriptions) == 0 && len(t.Links) == 0}
+	found = namedTopic{h.handle(t), len(t.Subscriptions) == 0 && len(t.Links) == 0 && v.LatestSince(t.Name) == 0}
 	c.Lock()
 	defer c.Unlock()
-	if c.graph != graph {
-		c.graph, c.topics = graph, map[string]namedTopic{}
+	if c.graph != graph || c.policies != policies {
+		c.graph, c.policies, c.topics = graph, policies, map[string]namedTopic{}
 	}
 	c.topics[found.topic.name] = found
 	return found

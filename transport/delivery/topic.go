@@ -7,6 +7,7 @@ import (
 
 	"floe/topics"
 	"floe/transport/delivery/internal/backlog"
+	"floe/transport/latest"
 	"floe/transport/trace"
 )
 
@@ -52,9 +53,15 @@ func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) { t.publish(t.current
 func (t *Topic) HasReceipts() bool { return t.current().receipts }
 
 // StoreVia is like PublishVia, but also refuses an event that would reach no durable receiver, or that exceeds
-// [Topic.MaxTail]. The status reports each refusal, because the publisher is not told the reason.
+// [Topic.MaxTail]. The status reports each refusal, because the publisher is not told the reason. A topic that holds
+// values needs no receiver.
 func (t *Topic) StoreVia(ev *Event, b *Burst, sink Sink) {
 	f := t.current()
+	if f.latest {
+		t.publish(f, ev, b, sink)
+		return
+	}
+
 	t.hub.applyCostRule(ev)
 	if !f.logsReached(Published, ev.Cost).lasting {
 		b.note(t.refuse(errNoReceiver))
@@ -78,36 +85,62 @@ func (t *Topic) publish(f *fanout, ev *Event, b *Burst, sink Sink) {
 	}
 
 	offer := offerToAll
+	var outcome admission
 	if f.durable {
-		admitted, outcome, partly := t.admit(f, ev, Published)
-		defer b.note(outcome)
-		if outcome.refusal != nil {
-			return
-		}
-		ev = admitted
+		var partly bool
+		ev, outcome, partly = t.admit(f, ev, Published)
 		if partly {
 			offer = whereRoom{budget: t.hub.budget, mayWait: true}.offerToAll
 		}
 	}
+
+	switch {
+	case outcome.refusal != nil:
+	case f.reachesValues:
+		outcome.refusal = t.publishToValues(f, ev, b, sink, offer)
+	default:
+		t.publishToQueues(f, ev, b, sink, offer)
+	}
+	if f.durable || outcome.refusal != nil {
+		b.note(outcome)
+	}
+}
+
+// offerFunc adds an event to the queues of receivers that share a log.
+type offerFunc func(receivers []*Receiver, ev *Event, now int64, b *Burst, t *Traced)
+
+// publishToQueues is the rest of publish, for an event that is admitted.
+func (t *Topic) publishToQueues(f *fanout, ev *Event, b *Burst, sink Sink, offer offerFunc) {
 	now := t.hub.budget.Now()
 	t.published.add(1, t.hub.period.Load())
 	record := t.beginRecord(f, ev, Published)
-	offer(f.own, ev, now, b, record)
-	t.tapOwn(f, ev)
-	sink.Put(f.groups, t.id, t.name, ev, b, true)
+	t.offerOwn(f, ev, now, b, sink, offer, record)
 	for i := range f.hops {
 		if hop := &f.hops[i]; topics.Passes(hop.cost, ev.Cost) {
 			record.cross(i)
 			hop.passed.add(1, t.hub.period.Load())
-			offer(hop.receivers, ev, now, b, record)
-			if hop.target != 0 {
-				t.hub.tap(hop.target, ev)
-				sink.Put(hop.groups, hop.target, f.plan.Hops[i].Target.Name, ev, b, true)
-			}
+			t.offerBehind(f, i, ev, now, b, sink, offer, record)
 		}
 	}
 	record.end()
 	t.hub.budget.Pace(ev, b)
+}
+
+// offerOwn gives a published event to all kinds of subscribers of the topic.
+func (t *Topic) offerOwn(f *fanout, ev *Event, now int64, b *Burst, sink Sink, offer offerFunc, record *Traced) {
+	offer(f.own, ev, now, b, record)
+	t.tapOwn(f, ev)
+	sink.Put(f.groups, t.id, t.name, ev, b, true)
+}
+
+// offerBehind is offerOwn for what lies behind the link with index i.
+func (t *Topic) offerBehind(f *fanout, i int, ev *Event, now int64, b *Burst, sink Sink, offer offerFunc, record *Traced) {
+	hop := &f.hops[i]
+	offer(hop.receivers, ev, now, b, record)
+	if hop.target != 0 {
+		t.hub.tap(hop.target, ev)
+		sink.Put(hop.groups, hop.target, f.plan.Hops[i].Target.Name, ev, b, true)
+	}
 }
 
 // MaxTail returns the length of the longest tail that all receivers of an event with the given cost can take. A
@@ -119,6 +152,9 @@ func (t *Topic) MaxTail(cost int32) int {
 		if topics.Passes(f.hops[i].cost, cost) {
 			limit = min(limit, maxTailOf(f.hops[i].receivers))
 		}
+	}
+	if f.reachesValues {
+		limit -= latest.IDOverhead
 	}
 	return limit
 }
@@ -148,6 +184,11 @@ func (t *Topic) Deliver(ev *Event, b *Burst) {
 // arrive delivers an event from a link or an RMR message to the topic's own subscribers. It returns the event as queued.
 func (t *Topic) arrive(ev *Event, b *Burst, came Came) *Event {
 	f := t.current()
+	if f.latest {
+		t.arriveAsValue(f, ev, b, came)
+		return ev
+	}
+
 	offer := offerToAll
 	if f.durable {
 		admitted, outcome, partly := t.admit(f, ev, came)
@@ -187,6 +228,9 @@ func (t *Topic) PublishTo(id topics.Identity, ev *Event, b *Burst) bool {
 		if partly {
 			offer = whereRoom{budget: t.hub.budget, mayWait: true}.offer
 		}
+	}
+	if f.latest {
+		r.notePrivate()
 	}
 	record := t.beginRecord(f, ev, ToOne)
 	offer(r, ev, t.hub.budget.Now(), b, record)

@@ -23,6 +23,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/http/transient"
 	"floe/transport/internal/diskfault"
+	"floe/transport/latest"
 	"floe/transport/routeload"
 	"floe/transport/seldom"
 	"floe/transport/standing"
@@ -152,7 +153,11 @@ func kindOf(err error) api.Kind {
 		return api.UnknownOutcome
 	case errors.Is(err, delivery.ErrNotAccepted):
 		return api.NoSpace
-	case errors.Is(err, delivery.ErrTooLarge):
+	case errors.Is(err, latest.ErrFull):
+		return api.Limit
+	case errors.Is(err, latest.ErrOutdated):
+		return api.Changed
+	case errors.Is(err, delivery.ErrTooLarge), errors.Is(err, latest.ErrTooLarge):
 		return api.TooLarge
 	case errors.As(err, new(*access.Denial)):
 		return api.Forbidden

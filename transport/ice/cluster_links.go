@@ -59,7 +59,7 @@ func (svc *Service) locateLinkByID(id proto.Identity) server.Servant {
 	if t == nil || t.ID() != topics.ID(n) {
 		return nil
 	}
-	return linkServant{linkType.Bind(&linkObject{service: svc, topic: t}), name}
+	return linkServant{linkType.Bind(&linkObject{service: svc, topic: t, name: name}), name}
 }
 
 // Refresh implements [server.Objects].

@@ -18,6 +18,7 @@ import (
 type linkObject struct {
 	service *Service
 	topic   Topic
+	name    string
 }
 
 // linkType implements TopicLink. forward runs inline, so that the batches of one connection are delivered in order.
@@ -34,6 +35,8 @@ func (l *linkObject) forward(ctx context.Context, c *server.Call) error {
 	if id, named := c.Context.Lookup(linkkey.Cluster); named && !l.service.memberOf(string(id)) {
 		return objectNotExist(c.Request)
 	}
+
+	l.service.closeWhenValuesBegin(c.Request, l.name)
 
 	origin, fromFloe := c.Context.Lookup(linkkey.Origin)
 	pipelines := fromFloe && l.service.config.InOrder != nil

@@ -10,6 +10,7 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
+	"floe/transport/latest"
 )
 
 // recordingSink records the operation and parameters of each of its events.
@@ -87,3 +88,7 @@ func TestForwardedEventsAreBundledOnlyIfNothingButTheSinkWantsThem(t *testing.T)
 		})
 	}
 }
+
+func (*recordingSink) PushValues(latest.Topic, []latest.Value, *delivery.Burst) {}
+
+func (*recordingSink) PutForGroups(topics.ID, string, *delivery.Event, *delivery.Burst) {}

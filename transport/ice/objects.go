@@ -95,7 +95,7 @@ func (svc *Service) locatePublisher(name string) server.Servant {
 
 func (svc *Service) locateLink(name string) server.Servant {
 	if t := svc.hub.Topic(name); t != nil {
-		return linkServant{linkType.Bind(&linkObject{service: svc, topic: t}), name}
+		return linkServant{linkType.Bind(&linkObject{service: svc, topic: t, name: name}), name}
 	}
 	return nil
 }

@@ -66,7 +66,11 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 		if s := t.service.cluster.View().Graph.FindSubscription(t.Name, id); s != nil && s.Group != "" {
 			return proto.InvalidSubscriber("group/" + s.Group + " is a queue group of this topic; use another identity")
 		}
-		err = cmp.Or(t.service.renew(ctx, c.Request, op), err)
+		renewal := t.service.renew(ctx, c.Request, op)
+		if renewal == nil {
+			t.service.repeatValues(t.Name, id)
+		}
+		err = cmp.Or(renewal, err)
 	}
 	if err != nil {
 		return wireError(c.Request, err)

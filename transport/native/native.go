@@ -35,6 +35,7 @@ import (
 	"floe/topics"
 	"floe/topics/subject"
 	"floe/transport/delivery"
+	"floe/transport/latest"
 )
 
 // Cluster is the part of the cluster that this package needs. *cluster.Node implements it.
@@ -52,6 +53,8 @@ type Hub interface {
 	NewEvent(tail []byte) (*delivery.Event, error)
 	// Budget returns the budget that the hub shares with this package's queues.
 	Budget() *delivery.Budget
+	// Values returns the store of the latest values.
+	Values() *latest.Store
 }
 
 // Stream is a stream of frames between two nodes. *wire.Stream implements it and documents the methods.
@@ -94,6 +97,7 @@ type Native struct {
 	log            hclog.Logger
 	wants          interest
 	budget         *delivery.Budget
+	values         *latest.Store
 	counts         counts
 	unclaimed      atomic.Uint64 // see UnclaimedReplies
 	signer         *signer
@@ -173,6 +177,7 @@ func New(config Config) *Native {
 		n.config.AckTimeout = time.Minute
 	}
 	n.budget = config.Hub.Budget()
+	n.values = config.Hub.Values()
 	n.SetQueue(config.QueueEvents, config.QueueBytes)
 	return n
 }

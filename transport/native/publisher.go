@@ -79,7 +79,7 @@ func (p *publisher) Store(name []byte, m *Msg) bool {
 	ev.Release()
 	provisional, refusal := p.router.burst.Accepted(true)
 	p.refusal = refusal
-	return provisional
+	return provisional || refusal == nil && p.topic.HoldsValues()
 }
 
 // Refusal returns the error with which a topic refused the message of the last call of Store, or nil.

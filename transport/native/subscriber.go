@@ -45,27 +45,35 @@ func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, er
 		return nil, err
 	}
 	s := &Subscriber{native: n, names: ids, gone: map[topics.ID]bool{}}
-	n.mu.Lock()
-	n.seq++
-	seq := n.seq
-	s.number = seq
-	owner := delivery.Owner{Kind: "stream", Name: strconv.FormatUint(seq, 10)}
-	if len(names) > 0 {
-		owner.Topic = names[0]
-	}
-	s.queue = n.newQueue(owner, &n.counts.dropped)
-	s.queue.byTopic = make(map[topics.ID]*tally, len(ids))
-	n.local[s] = struct{}{}
-	n.wants.addSubscriber(s)
-	s.notifyDestroyed(n.config.Cluster.View().Graph) // Run may have seen that graph already
-	n.notifyChanged()
-	n.mu.Unlock()
-	n.settle(ctx, seq, "")
+	n.values.Freeze(func() {
+		n.addSubscriber(s, names)
+		s.giveValues()
+	})
+	n.settle(ctx, s.number, "")
 	if err := ctx.Err(); err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
+}
+
+// addSubscriber makes a new subscriber receive events. Its number is that of the interest that has it.
+func (n *Native) addSubscriber(s *Subscriber, names []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.seq++
+	s.number = n.seq
+	owner := delivery.Owner{Kind: "stream", Name: strconv.FormatUint(n.seq, 10)}
+	if len(names) > 0 {
+		owner.Topic = names[0]
+	}
+	s.queue = n.newQueue(owner, &n.counts.dropped)
+	s.queue.byTopic = make(map[topics.ID]*tally, len(s.names))
+
+	n.local[s] = struct{}{}
+	n.wants.addSubscriber(s)
+	s.notifyDestroyed(n.config.Cluster.View().Graph) // Run may have seen that graph already
+	n.notifyChanged()
 }
 
 // resolve returns the topics' names by id. Before it reports a topic as missing, it confirms that with the leader.

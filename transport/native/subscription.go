@@ -102,19 +102,34 @@ func (c *Client) subscribe(as slot, subjects, group string) error {
 	n, s := c.native, newSubscription(pattern{subjects, group})
 	s.id = as.id
 	s.client = c
+
+	var err error
+	n.values.Freeze(func() {
+		var added bool
+		added, err = c.add(s, as)
+		if added {
+			n.giveValues(s, func([]byte) bool { return true })
+		}
+	})
+	return err
+}
+
+// add makes a new subscription receive messages, unless its id is in use.
+func (c *Client) add(s *subscription, as slot) (added bool, err error) {
+	n := c.native
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if g := c.guard.Load(); !g.maySubscribe(subjects) {
-		return g.permissions.Deny(access.Subscribe, subjects)
+	if g := c.guard.Load(); !g.maySubscribe(s.Pattern) {
+		return false, g.permissions.Deny(access.Subscribe, s.Pattern)
 	}
 	if c.leaving || c.subs[s.id] != nil {
-		return nil
+		return false, nil
 	}
 	if c.load+s.load() > maxClientSubscriptions || n.load+s.load() > maxNodeSubscriptions {
-		return ErrTooManySubscriptions
+		return false, ErrTooManySubscriptions
 	}
 	if ok := c.assignSlot(s, as); !ok {
-		return ErrTooManySubscriptions
+		return false, ErrTooManySubscriptions
 	}
 	if _, subscribed := n.clients[c]; !subscribed {
 		n.clients[c] = struct{}{}
@@ -124,7 +139,7 @@ func (c *Client) subscribe(as slot, subjects, group string) error {
 	c.register(s)
 	n.addInlets()
 	c.subscribed, c.unsettled, c.unannounced = n.seq, n.seq, true
-	return nil
+	return true, nil
 }
 
 // Unsubscribe removes a subscription once it has received a total of after messages. Queued messages are still

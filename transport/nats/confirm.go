@@ -2,7 +2,10 @@ package nats
 
 import (
 	"context"
+	"errors"
 	"strings"
+
+	"floe/transport/delivery"
 )
 
 // confirmation holds what waits for the sync of a connection's messages on durable topics. The messages of one read share
@@ -21,8 +24,12 @@ type confirmation struct {
 }
 
 // checkAccepted follows each publish.
-func (c *conn) checkAccepted() error {
+func (c *conn) checkAccepted(subject []byte) error {
 	provisional, err := c.client.Burst().Accepted(true)
+	if errors.Is(err, delivery.ErrNotKept) { // closing the connection would lose the values of other topics behind it
+		c.reply(explainedViolation("Publish to", string(subject), err))
+		return nil
+	}
 	if provisional {
 		c.usedDurable, c.unconfirmed = true, true
 	}

@@ -201,7 +201,7 @@ func (c *conn) publish(op *operation) error {
 	if unserved || !c.client.Publish(subject, &msg) {
 		c.sendNoResponders(subject, reply)
 	}
-	return c.checkAccepted()
+	return c.checkAccepted(subject)
 }
 
 // sendNoResponders tells a client that understands it that no subscriber has received its request.

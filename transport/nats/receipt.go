@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
+	"floe/transport/delivery"
 	"floe/transport/internal/diskfault"
 	"floe/transport/native"
 )
@@ -19,7 +21,12 @@ type receipt struct{ subject, reply []byte }
 func (c *conn) publishForReceipt(subject []byte, m *native.Msg) {
 	c.acknowledge()
 	c.accepted++
-	if !c.client.Store(subject, m) {
+	stored := c.client.Store(subject, m)
+	if refusal := c.client.Refusal(); errors.Is(refusal, delivery.ErrNotKept) {
+		c.client.Answer(m.Reply, native.ErrorMsg(refusal, jetStreamError(refusal)))
+		return
+	}
+	if !stored {
 		c.sendNoResponders(subject, m.Reply)
 		c.diskRefused = c.diskRefused || diskfault.Is(c.client.Refusal())
 		return

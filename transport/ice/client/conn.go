@@ -346,13 +346,25 @@ func (c *conn) check(now time.Time) {
 	if c.unacked.used() || c.hasRepeated.Load() { // Ice sends heartbeats while it processes events that no sender waits for
 		idle = min(idle, since(&c.lastRead))
 	}
-	if idle > config.IdleTimeout && c.drained() && c.unacked.empty() {
+	if idle > config.IdleTimeout && c.drained() && c.unacked.empty() && !c.carriesLinkWithValues() {
 		c.closeGracefully()
 		return
 	}
 	if since(&c.lastWrite) > config.Heartbeat && !c.address.datagram() {
 		c.heartbeat()
 	}
+}
+
+// carriesLinkWithValues reports whether a link needs the idle connection, to notice that its target has lost its values.
+func (c *conn) carriesLinkWithValues() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for s := range c.attached {
+		if l, isLink := s.(*link); isLink && l.receiver.CarriesValues() {
+			return true
+		}
+	}
+	return false
 }
 
 // replyTimedOut reports whether to give up on a process that has owed a reply for the given time.

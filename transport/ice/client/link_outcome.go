@@ -180,6 +180,7 @@ func (s *link) lost(c *conn, cause error) {
 		s.closedBy = c.address
 	}
 	s.conn, s.pipelined = nil, nil
+	s.receiver.RestartValues() // the target may have restarted
 	pending := s.sent > 0
 	doubtful := pending && s.wrote && !errors.Is(cause, errPeerClosed)
 	switch {
@@ -198,9 +199,9 @@ func (s *link) lost(c *conn, cause error) {
 }
 
 // handleUnknownOutcome handles a connection that broke before the replies arrived. Another floe cluster detects
-// duplicates, so the events are resent. An IceStorm does not, so they are counted as dropped unless they are durable.
+// duplicates, so the events are resent. An IceStorm does not, so they are counted as dropped unless they are durable or values.
 func (s *link) handleUnknownOutcome(cause error) {
-	if s.origin != "" || s.receiver.Durable() {
+	if s.origin != "" || s.receiver.Durable() || s.receiver.CarriesValues() {
 		s.requeue()
 	} else {
 		events := s.popRequest()

@@ -99,6 +99,7 @@ func (s *sender) connect() {
 	s.receiver.Address(conn.address.hostPort())
 	if l, isLink := s.self.(*link); isLink {
 		l.goFirst()
+		s.receiver.RestartValues() // it may have left its last connection before that broke
 	}
 	conn.enqueue(s.self, nil)
 }

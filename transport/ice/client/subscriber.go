@@ -16,7 +16,7 @@ import (
 // twowayWindow is the maximum number of events in flight to a twoway subscriber.
 const twowayWindow = 5
 
-// durableWindow is that number for a oneway or batch subscriber of a durable topic.
+// durableWindow is that number for a oneway or batch subscriber of a durable topic, or of one that holds values.
 const durableWindow = 128
 
 // subscriber sends one subscription's events.
@@ -128,23 +128,28 @@ func (s *subscriber) Datagram() bool {
 	return s.proxy.Mode == proto.Datagram || s.proxy.Mode == proto.BatchDatagram
 }
 
+// needsReplies reports whether even a oneway or batch subscriber is asked for replies.
+func (s *subscriber) needsReplies() bool {
+	return s.receiver.Durable() || s.receiver.CarriesValues() && !s.Datagram()
+}
+
 // replyWindow returns how many events may await a reply, or 0 if they are sent without requesting one.
 func (s *subscriber) replyWindow() int {
 	switch {
-	case s.window > 0 || !s.receiver.Durable():
+	case s.window > 0 || !s.needsReplies():
 		return s.window
 	case s.uncached:
 		return 1
-	case s.receiver.MaxAge() > 0: // events in flight cannot expire
+	case s.receiver.MaxAge() > 0 && !s.receiver.CarriesValues(): // events in flight cannot expire
 		return twowayWindow
 	}
 	return durableWindow
 }
 
-// takeOneway takes events that need no reply. The receiver may just have become durable.
+// takeOneway takes events that need no reply. The receiver may just have begun to need one.
 func (s *subscriber) takeOneway(b *batch, maxEvents, maxBytes int) bool {
 	b.events = s.receiver.Take(b.events[:0], maxEvents, maxBytes)
-	if s.receiver.Durable() {
+	if s.needsReplies() {
 		s.receiver.Return(b.events)
 		return false
 	}

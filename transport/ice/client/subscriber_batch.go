@@ -9,7 +9,9 @@ import (
 )
 
 // batching reports whether events wait for the flush interval.
-func (s *subscriber) batching() bool { return s.batch && !s.receiver.Durable() }
+func (s *subscriber) batching() bool {
+	return s.batch && !s.receiver.Durable() && !s.receiver.CarriesValues()
+}
 
 // burstTail is the flush interval after an early flush, so that the end of a burst does not arrive a full interval
 // after the rest.

@@ -126,9 +126,9 @@ func (s *subscriber) abandonRequests() {
 
 // recordOutcome reports a reply to the receiver. As in IceStorm, a user exception counts as a success. A
 // subscriber that exists but rejects a foreign event loses only that event, or any NATS client could have it removed.
-// For a durable subscriber, the policy decides what any exception means.
+// Neither is a oneway subscriber removed for its reply to a value. For a durable subscriber, the policy decides what any exception means.
 func (s *subscriber) recordOutcome(r *proto.Reply, ev *delivery.Event) {
-	durable, foreign := s.receiver.Durable() || s.window == 0, ev.Foreign()
+	durable, foreign := s.receiver.Durable() || s.window == 0 && !s.receiver.CarriesValues(), ev.Foreign()
 	if r.Status == proto.StatusOK || r.Status == proto.StatusUserException && !durable {
 		if s.awaitsAcks {
 			s.receiver.Acked(1)
@@ -141,7 +141,7 @@ func (s *subscriber) recordOutcome(r *proto.Reply, ev *delivery.Event) {
 		return
 	}
 	s.receiver.Drop(ev, delivery.Refused)
-	if foreign && r.Status >= proto.StatusOperationNotExist {
+	if oneway := s.window == 0; oneway || foreign && r.Status >= proto.StatusOperationNotExist {
 		return
 	}
 	class := delivery.Unwilling
@@ -162,9 +162,9 @@ func (s *subscriber) lost(c *conn, cause error) {
 		s.orphan = orphanOf(c)
 	}
 	graceful := errors.Is(cause, errPeerClosed)
-	repeats := s.receiver.Durable() && len(s.outstanding) > 0
+	repeats := s.needsReplies() && len(s.outstanding) > 0
 	eventMayBeCause := !graceful && !errors.Is(cause, ErrClosed) && !errors.Is(cause, errHostUnresponsive)
-	if repeats && eventMayBeCause && !s.closed {
+	if repeats && eventMayBeCause && !s.closed && s.receiver.Durable() {
 		s.rejectOutstanding(cause)
 		return
 	}
@@ -172,7 +172,7 @@ func (s *subscriber) lost(c *conn, cause error) {
 	if s.closed {
 		return
 	}
-	if repeats {
+	if repeats && (!graceful || s.receiver.Durable()) {
 		s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: cause})
 		return
 	}

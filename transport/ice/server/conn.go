@@ -49,6 +49,8 @@ type conn struct {
 	provisional []provisionalReply // the buffered replies that await confirm
 	admitsRetry bool               // see Request.AdmitRetry
 
+	conditions sync.Map // see Request.CloseIf
+
 	slots chan struct{} // semaphore for the requests that run in their own goroutine
 	tasks sync.WaitGroup
 

@@ -14,6 +14,7 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
+	"floe/transport/latest"
 	"floe/transport/rmr"
 	rmrproto "floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -102,3 +103,7 @@ func (l channelTap) Push(id topics.ID, ev *delivery.Event) {
 	tap.Push(id, ev)
 	l.events <- tap.got[0]
 }
+
+func (channelTap) PushValues(latest.Topic, []latest.Value, *delivery.Burst) {}
+
+func (channelTap) PutForGroups(topics.ID, string, *delivery.Event, *delivery.Burst) {}

@@ -14,6 +14,7 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
+	"floe/transport/latest"
 	"floe/transport/native"
 	rmr "floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -219,3 +220,7 @@ func BenchmarkEventToMessage(b *testing.B) {
 		}
 	}
 }
+
+func (*recordingTap) PushValues(latest.Topic, []latest.Value, *delivery.Burst) {}
+
+func (*recordingTap) PutForGroups(topics.ID, string, *delivery.Event, *delivery.Burst) {}

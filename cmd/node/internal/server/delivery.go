@@ -13,6 +13,7 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/client"
+	"floe/transport/latest"
 	"floe/transport/native"
 	"floe/transport/wire"
 )
@@ -58,6 +59,7 @@ func (n *Node) makeDelivery() error {
 		Workers:  func(topic, group string) int { return n.native.Workers(topic, group) },
 		Record:   FailedLine,
 		Budget:   n.budget,
+		Values:   latest.NewStore(latest.Config{View: n.cluster.View, Limit: int(memory / 4)}),
 		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
 		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout,
 		StrictCost: o.IceService.Version.StrictCost,
@@ -153,7 +155,7 @@ func (n *Node) serveStream(ctx context.Context, s *wire.Stream) {
 	var h hello
 	err := json.Unmarshal(s.Hello(), &h)
 	switch {
-	case err != nil || s.Name() != eventStream:
+	case err != nil || s.Name() != eventStream && s.Name() != valueStream:
 		err = fmt.Errorf("unknown stream %q", s.Name())
 	case verifyNodeID(s, h.Node) != nil:
 		err = verifyNodeID(s, h.Node)
@@ -186,6 +188,9 @@ func (n *Node) serveEvents(ctx context.Context, h hello, s *wire.Stream) error {
 		}
 	})
 
+	if s.Name() == valueStream {
+		return n.values.Serve(ctx, s)
+	}
 	return n.native.Serve(ctx, h.Node, s)
 }
 
@@ -193,12 +198,17 @@ var errNoAddress = errors.New("the node's address is unknown")
 
 // openEvents opens a stream of native events to another node.
 func (n *Node) openEvents(ctx context.Context, id string) (native.Stream, error) {
+	return n.openStream(ctx, id, eventStream)
+}
+
+// openStream opens a stream that serveStream handles on another node.
+func (n *Node) openStream(ctx context.Context, id, name string) (*wire.Stream, error) {
 	address, ok := n.cluster.PeerAddress(id)
 	if !ok {
 		return nil, fmt.Errorf("node %s: %w", id, errNoAddress)
 	}
 	greeting := helloBytes(n.cluster.ID(), n.cluster.Identity().ClusterID, id)
-	return n.port.Client().OpenStream(ctx, address, eventStream, greeting)
+	return n.port.Client().OpenStream(ctx, address, name, greeting)
 }
 
 // onStall implements native.Config.OnStall for the streams of openEvents and serveStream.

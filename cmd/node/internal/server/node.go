@@ -27,6 +27,7 @@ import (
 	"floe/transport/ice"
 	"floe/transport/ice/client"
 	"floe/transport/ice/discovery"
+	"floe/transport/latest"
 	"floe/transport/native"
 	"floe/transport/nats"
 	"floe/transport/nbi"
@@ -60,6 +61,7 @@ type Node struct {
 	dedupe      *client.Dedupe
 	budget      *delivery.Budget
 	hub         *delivery.Hub
+	values      *latest.Exchange
 	handover    *handover.Service
 	room        *roomsurvey.Survey
 	counter     *discard.Counter
@@ -122,7 +124,7 @@ func New(c Config) (*Node, error) {
 	for _, step := range []func() error{
 		n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.holdDataDir, n.openCluster, n.makePresence,
 		n.makeFederation, n.openBudget,
-		n.makeDelivery, n.makeHandover, n.makeIce, n.makeNative, n.makeConverter, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
+		n.makeDelivery, n.makeValues, n.makeHandover, n.makeIce, n.makeNative, n.makeConverter, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
 		n.makeKeeper, n.makeStatus, n.makeHTTP,
 	} {
 		if err := step(); err != nil {
@@ -301,7 +303,7 @@ func (n *Node) makeHTTP() error {
 
 		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes, n.denials.counts,
 			unclaimedReplies(n.native.UnclaimedReplies),
-			conversionFailures{n.converter}},
+			conversionFailures{n.converter}, valueMetrics{n.hub.Values()}},
 	})
 	n.starting.Attach(n.http)
 	return nil

@@ -26,6 +26,8 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	hook := startPart(failed, n.runHook)
 	certs := startPart(failed, n.runTLS)
 	hub := startPart(failed, n.hub.Run)
+	values := startPart(failed, n.values.Run)
+	refills := startPart(failed, n.ice.RefillValues)
 	reports := startPart(failed, n.handover.Report)
 	order := startPart(failed, n.handover.KeepOrder)
 	departure := startPart(failed, n.handover.Watch)
@@ -101,6 +103,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 		listeners.Wait()
 		dropped = n.stopSending(limit)
 	}
+	n.stopValues(limit)
 	order.end()
 	reports.end()
 	saved, lost := n.hub.Save(limit)
@@ -117,6 +120,8 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	prober.end()
 	manager.end()
 	native.end()
+	refills.end()
+	values.end()
 	hub.end()
 	seed.end()
 	leaders.end()
@@ -182,6 +187,7 @@ func (n *Node) awaitState(ctx context.Context) error {
 	n.awaitReplicaVote(ctx)
 	var lookups sync.WaitGroup
 	lookups.Go(func() { n.handover.FindTakers(ctx) })
+	lookups.Go(func() { n.awaitValues(ctx) })
 	n.awaitSubscriptions(ctx)
 	lookups.Wait()
 	n.hangUpOnNonVoters()

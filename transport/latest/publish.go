@@ -1,0 +1,145 @@
+package latest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+
+	"floe/topics"
+	"floe/transport/ice/proto"
+)
+
+// The refusals of a publish wrap one of these. The topic then keeps the value that it had.
+var (
+	// ErrFull means that the values have used their memory.
+	ErrFull = errors.New("the memory for latest values is full")
+	// ErrTooLarge means that the value would not fit in a message to an Ice subscriber or a link.
+	ErrTooLarge = errors.New("the event is too large for a latest value")
+	// ErrOutdated means that the event may have waited while the node was frozen.
+	ErrOutdated = errors.New("this node was frozen, and another has a value for the event's key from that time or later; " +
+		"publish it again if it is current")
+)
+
+// ErrNoValue means that the event is not kept, although nothing is wrong: it only checks a proxy, it repeats what a link has brought
+// before, or its topic has just lost the policy.
+var ErrNoValue = errors.New("the event is no new value")
+
+// smallTopic is the size up to which a topic may grow although the memory is full. Another topic's keys thus never block a
+// small state.
+const smallTopic = 64 << 10
+
+// Put makes an event the value of its operation and key, and returns that value. It does not keep ev.Tail, which must be well-formed.
+// via is passed to the watcher.
+func (s *Store) Put(id topics.ID, ev Value, via any) (Value, error) {
+	parts, err := proto.ParseTail(ev.Tail)
+	if err != nil {
+		return Value{}, fmt.Errorf("parse the event: %w", err)
+	}
+
+	s.beginChange()
+	defer s.endChange(via)
+	t := s.open(id)
+	if t == nil || isObjectOperation(parts.Operation) {
+		return Value{}, ErrNoValue
+	}
+	s.name = appendName(s.name[:0], &parts)
+	slot := t.slots[string(s.name)]
+
+	var arrived arrivals
+	if slot != nil {
+		arrived = slot.arrivals
+	}
+	if ev.Linked {
+		ev.source = stampOfID(parts.Context)
+	}
+	fromValue := ev.source != stamp{}
+	if fromValue && arrived.covers(ev.source) {
+		return Value{}, ErrNoValue
+	}
+	if fromValue {
+		arrived = arrived.union(arrivals{ev.source})
+	}
+
+	v := ev.stamped(&parts, s.clock.next())
+	if !v.Linked && s.isOutdated(t, slot, v.stamp) { // a link cannot be told, so its event just loses
+		return Value{}, s.refuse(t.Name, Outdated, ErrOutdated)
+	}
+	if err := s.checkRoom(t, slot, v); err != nil {
+		return Value{}, err
+	}
+
+	s.merge(t, s.name, v, arrived, false)
+	if fromValue {
+		s.keepOrderOfSource(t.slots[string(s.name)], v)
+	}
+	return v, nil
+}
+
+// isOutdated reports whether the key of s.name has a newer value than a new stamp, which happens only after a pause. slot may be nil.
+func (s *Store) isOutdated(t *topic, slot *slot, at stamp) bool {
+	if slot != nil {
+		return s.clock.compare(slot.key.newest.value.stamp, at) > 0
+	}
+	k := t.keys[keyOfName(string(s.name))]
+	return k != nil && s.clock.compare(k.newest.value.stamp, at) > 0
+}
+
+// checkRoom returns a refusal unless v, whose name is s.name, may replace the value of slot. slot may be nil.
+func (s *Store) checkRoom(t *topic, slot *slot, v Value) error {
+	growth := sizeOf(len(s.name), len(v.Tail)) - slot.size()
+	if growth <= 0 || s.stats.Bytes <= s.config.Limit-growth || t.bytes+growth <= smallTopic {
+		return nil
+	}
+	return s.refuse(t.Name, Full, fmt.Errorf("%w: they use %s, and the limit is %s, a quarter of --queue-memory",
+		ErrFull, humanize.IBytes(uint64(s.stats.Bytes)), humanize.IBytes(uint64(s.config.Limit))))
+}
+
+// keepOrderOfSource follows a value from another cluster. The values of its key that are newer there, but have arrived before it,
+// become newer here too. The link repeats them, but a repeat is ignored.
+func (s *Store) keepOrderOfSource(arrived *slot, v Value) {
+	if arrived.older == nil {
+		return
+	}
+	newerThere := slices.DeleteFunc(arrived.key.slots(), func(other *slot) bool {
+		source := other.value.source
+		return source.era != v.source.era || source.compareInEra(v.source) <= 0
+	})
+
+	for _, other := range newerThere {
+		s.merge(other.topic, []byte(other.name), other.value.restamped(s.clock.next()), other.arrivals, false)
+	}
+}
+
+// RefuseTooLarge records and returns the refusal of an event whose tail is longer than a receiver's limit.
+func (s *Store) RefuseTooLarge(topic string, size, limit int) error {
+	s.lock()
+	defer s.unlock()
+	return s.refuse(topic, TooLarge, fmt.Errorf("%w: it has %d bytes, and the limit is %d (--message-size-max)", ErrTooLarge, size, limit))
+}
+
+// CopyAll is [Store.Copy] for the values that a new link with that cost carries.
+func (s *Store) CopyAll(from, to topics.ID, cost int32) {
+	s.Copy(to, nil, slices.DeleteFunc(s.Values(from), func(v Value) bool { return !v.crosses(cost) })...)
+}
+
+// Copy gives a topic the values of another topic of this cluster, over a link. They keep their stamps, so both topics end on the
+// same value, and a second copy changes nothing. Only the status tells of a refusal.
+func (s *Store) Copy(id topics.ID, via any, values ...Value) {
+	s.beginChange()
+	defer s.endChange(via)
+	t := s.open(id)
+	if t == nil {
+		return
+	}
+
+	for _, v := range values {
+		parts, _ := proto.ParseTail(v.Tail) // the store has parsed it before
+		s.name = appendName(s.name[:0], &parts)
+		v.Linked = true
+		if s.checkRoom(t, t.slots[string(s.name)], v) == nil {
+			s.merge(t, s.name, v, nil, v.stamp.origin != s.clock.origin)
+		}
+	}
+}

@@ -1,0 +1,170 @@
+package latest
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/binary"
+	"slices"
+
+	"floe/topics"
+	"floe/transport/ice/proto"
+)
+
+// The context entries of a value.
+const (
+	keyEntry = "floe.key"
+	idEntry  = "floe.id"
+)
+
+// Value is the last event of one operation and key.
+type Value struct {
+	// Tail is the end of an Ice request: operation, mode, context and parameters. It is immutable.
+	Tail []byte
+	Cost int32
+	// Foreign is set if the publisher is no Ice client.
+	Foreign bool
+	// Linked is set if the event has crossed a link, and so crosses no other.
+	Linked bool
+
+	stamp stamp
+	// source is the stamp that a linked value had in another cluster, or zero.
+	source stamp
+}
+
+// crosses reports whether a link with that cost carries the value.
+func (v *Value) crosses(cost int32) bool { return !v.Linked && topics.Passes(cost, v.Cost) }
+
+// stamp orders the values of a cluster; see [clock.compare]. A value's floe.id is the text of its stamp.
+type stamp struct {
+	era    era
+	time   int64 // nanoseconds on the era's clock
+	origin origin
+}
+
+// origin is the random id of a node's process.
+type origin uint32
+
+const (
+	stampSize = 8 + 8 + 4
+	idPrefix  = "v"
+	idSize    = len(idPrefix) + (stampSize*8+5)/6
+)
+
+// IDOverhead is the most by which a value's tail is longer than the event's.
+const IDOverhead = 4 + 1 + len(idEntry) + 1 + idSize
+
+func (s stamp) append(dst []byte) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(s.era))
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(s.time))
+	return binary.LittleEndian.AppendUint32(dst, uint32(s.origin))
+}
+
+func readStamp(d *proto.Decoder) stamp {
+	return stamp{era: era(d.Int64()), time: d.Int64(), origin: origin(d.Int32())}
+}
+
+// compareInEra compares two stamps of one era.
+func (s stamp) compareInEra(other stamp) int {
+	return cmp.Or(cmp.Compare(s.time, other.time), cmp.Compare(s.origin, other.origin))
+}
+
+// stampOfID returns the stamp in an event's floe.id, or zero if the event was no value.
+func stampOfID(context proto.Context) stamp {
+	id, _ := context.Lookup(idEntry)
+	text, isValue := bytes.CutPrefix(id, []byte(idPrefix))
+	if !isValue || len(id) != idSize {
+		return stamp{}
+	}
+
+	raw, err := base64.RawURLEncoding.AppendDecode(make([]byte, 0, stampSize), text)
+	if err != nil || len(raw) != stampSize {
+		return stamp{}
+	}
+	return readStamp(decoderOf(raw))
+}
+
+// stamped returns v with a new stamp, and with a new tail that has it as the floe.id. parts is the decoded tail of v.
+func (v Value) stamped(parts *proto.Event, s stamp) Value {
+	entries := 1
+	for key := range parts.Context.All() {
+		if string(key) != idEntry {
+			entries++
+		}
+	}
+
+	tail := make([]byte, 0, len(v.Tail)+IDOverhead)
+	tail = append(proto.AppendString(tail, parts.Operation), parts.Mode)
+	tail = proto.AppendSize(tail, entries)
+	for key, text := range parts.Context.All() {
+		if string(key) != idEntry {
+			tail = proto.AppendString(proto.AppendString(tail, key), text)
+		}
+	}
+
+	tail = append(proto.AppendSize(proto.AppendString(tail, idEntry), idSize), idPrefix...)
+	tail = base64.RawURLEncoding.AppendEncode(tail, s.append(make([]byte, 0, stampSize)))
+	v.Tail = append(tail, parts.Encaps...)
+	v.stamp = s
+	return v
+}
+
+// restamped is stamped for a value that a store holds.
+func (v Value) restamped(s stamp) Value {
+	parts, _ := proto.ParseTail(v.Tail) // the store has parsed it before
+	return v.stamped(&parts, s)
+}
+
+// appendName appends what identifies an event's slot within its topic: the operation and the key.
+func appendName(dst []byte, parts *proto.Event) []byte {
+	key, _ := parts.Context.Lookup(keyEntry)
+	return append(proto.AppendString(dst, parts.Operation), key...)
+}
+
+// keyOfName returns the key in a result of appendName.
+func keyOfName(name string) string {
+	d := decoderOf([]byte(name))
+	d.Bytes()
+	return name[len(name)-d.Left():]
+}
+
+// isObjectOperation reports whether an operation is one of Ice::Object. A client calls those to check a proxy.
+func isObjectOperation(name []byte) bool {
+	switch string(name) {
+	case "ice_ping", "ice_isA", "ice_id", "ice_ids":
+		return true
+	}
+	return false
+}
+
+// arrivals has the newest stamp that has come to a slot over a link, for each era of another cluster. A link repeats its values
+// whenever it is in doubt, and such a repeat must not replace a newer value. The list is immutable, and sorted by era.
+type arrivals []stamp
+
+// maxArrivals limits the list. It keeps the greatest eras, so the result of a union does not depend on its order.
+const maxArrivals = 16
+
+// covers reports whether a value with that stamp, or a newer one of its era, has arrived.
+func (a arrivals) covers(s stamp) bool {
+	return slices.ContainsFunc(a, func(known stamp) bool { return known.era == s.era && known.compareInEra(s) >= 0 })
+}
+
+func (a arrivals) union(other arrivals) arrivals {
+	if len(other) == 0 {
+		return a
+	}
+
+	all := slices.Concat(a, other)
+	slices.SortFunc(all, func(x, y stamp) int { return cmp.Or(cmp.Compare(x.era, y.era), y.compareInEra(x)) })
+	all = slices.CompactFunc(all, func(x, y stamp) bool { return x.era == y.era })
+	return all[max(0, len(all)-maxArrivals):]
+}
+
+// digest tells two lists apart. It is 0 for an empty one.
+func (a arrivals) digest() (sum int64) {
+	const multiplier = 0x100000001b3
+	for _, s := range a {
+		sum = ((sum+int64(s.era))*multiplier+s.time)*multiplier + int64(s.origin)
+	}
+	return sum
+}
