@@ -59,6 +59,7 @@ func golden() map[string]fsm.Command {
 		"add-group":           fsm.AddGroup{Topic: "orders", Name: "billing"},
 		"set-group":           fsm.SetGroup{Topic: "orders", Name: "billing", Prefetch: 8},
 		"set-policy-receipts": fsm.SetPolicy{Policy: fsm.Policy{Pattern: "orders.>", Durable: true, Receipts: true}},
+		"set-policy-latest":   fsm.SetPolicy{Policy: fsm.Policy{Pattern: "robot.>", Latest: true}},
 		"commit-restore-11":   fsm.CommitRestore{Restore: 9, Parts: 1, Groups: true, Version11: true},
 		"drop-group":          fsm.DropGroup{Topic: "orders", Name: "billing"},
 

@@ -31,6 +31,7 @@ func TestServiceRefusesExactlyWhatMustOutlastARestart(t *testing.T) {
 		{name: "topic", op: fsm.CreateTopic{Name: "a"}},
 		{name: "link", op: fsm.Link{From: "a", To: "b"}},
 		{name: "age limit", op: fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: time.Second}}},
+		{name: "latest values", op: fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Latest: true}}},
 		{name: "join token", op: fsm.SetToken{Token: fsm.Token{Name: "join"}}},
 		{name: "allow", op: fsm.SetAccessDefault{}},
 		{name: "allow of a script", op: fsm.ChangeAccess{Default: "allow", Drop: []string{"cert:a"}}},
@@ -57,6 +58,7 @@ func TestServiceRefusesARestoreThatBringsAccessRulesOrDurableTopics(t *testing.T
 	}{
 		{op: fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}, refused: true},
 		{op: fsm.SetGrant{Grant: access.Grant{Who: "cert:a"}}, refused: true},
+		{op: fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Latest: true}}},
 		{op: fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: time.Second}}},
 	} {
 		after := apitest.NewGroup()
