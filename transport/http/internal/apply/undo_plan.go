@@ -18,17 +18,25 @@ func (p *applyPlan) undo(u *undoFile) error {
 	if blocks := p.sparingLaterRoutes(u); len(blocks) > 0 {
 		p.routes = &fsm.ChangeRoutes{Blocks: blocks}
 	}
-	v := p.all
-	for ops := u.ops; len(ops) > 0; {
+	v, err := p.undoRuns(p.all, u, u.ops)
+	if err != nil {
+		return err
+	}
+	return p.undoPostponed(v, u)
+}
+
+// undoRuns is like undoEach, but tries each run of ops together.
+func (p *applyPlan) undoRuns(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View, error) {
+	for len(ops) > 0 {
 		n := runLength(ops)
 		next, err := p.undoRun(v, u, ops[:n])
 		if err != nil {
-			return err
+			return nil, err
 		}
 		v = next
 		ops = ops[n:]
 	}
-	return p.undoPostponed(v, u)
+	return v, nil
 }
 
 type postponedOp struct {
@@ -37,17 +45,29 @@ type postponedOp struct {
 }
 
 // undoPostponed tries the postponed ops again, because the file may since have removed the group or restored another policy.
+// If a later change prevents some, it plans the others one at a time.
 func (p *applyPlan) undoPostponed(v *fsm.View, u *undoFile) error {
-	var ops []fsm.Op
-	for _, first := range p.postponed {
-		ops = append(ops, first.op)
+	v, err := p.undoRuns(v, u, p.takePostponed())
+	for err == nil {
+		ops := p.takePostponed()
+		v, err = p.undoEach(v, u, ops)
+		if len(p.postponed) == len(ops) {
+			break
+		}
 	}
-	p.postponed = nil
-	_, err := p.undoEach(v, u, ops)
-	for _, second := range p.postponed {
-		p.warn("not undone: %v", second.refusal)
+
+	for _, left := range p.postponed {
+		p.warn("not undone: %v", left.refusal)
 	}
 	return err
+}
+
+func (p *applyPlan) takePostponed() (ops []fsm.Op) {
+	for _, postponed := range p.postponed {
+		ops = append(ops, postponed.op)
+	}
+	p.postponed = nil
+	return ops
 }
 
 // undoEach tries ops on v one at a time, plans those that have an effect, and returns the state after them.
@@ -75,7 +95,7 @@ func (p *applyPlan) undoEach(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View,
 			}
 		case refused == nil:
 			return nil, err
-		case refused.Kind == fsm.ErrGroup:
+		case refused.Kind == fsm.ErrGroup, refused.Kind == fsm.ErrPolicy:
 			p.postponed = append(p.postponed, postponedOp{op, err})
 		case refused.Kind == fsm.ErrDenied, refused.Kind == fsm.ErrInUse, refused.Kind == fsm.ErrReserved,
 			refused.Kind == topics.ErrNoTopic && restores(op):

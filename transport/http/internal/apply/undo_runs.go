@@ -7,16 +7,23 @@ import (
 	"floe/transport/http/internal/diff"
 )
 
-// runLength counts the first ops that make the same kind of change to topics or local links. It is at least 1.
+// runLength counts the first ops that change policies, or make the same kind of change to topics or local links. It is at least 1.
 func runLength(ops []fsm.Op) int {
 	n := 0
-	for n < len(ops) && ops[n].Kind() == ops[0].Kind() && joinsRun(ops[n]) {
+	for n < len(ops) && joinsRun(ops[0], ops[n]) {
 		n++
 	}
 	return max(n, 1)
 }
 
-func joinsRun(op fsm.Op) bool {
+func joinsRun(first, op fsm.Op) bool {
+	if isPolicyOp(first) {
+		return isPolicyOp(op)
+	}
+	if op.Kind() != first.Kind() {
+		return false
+	}
+
 	switch o := op.(type) {
 	case fsm.CreateTopic, fsm.DestroyTopic, fsm.Unlink:
 		return true
@@ -29,6 +36,9 @@ func joinsRun(op fsm.Op) bool {
 // undoRun is like undoEach for the ops that runLength has counted. If all of them take effect, it tries them as one batch,
 // which spares a new state for each.
 func (p *applyPlan) undoRun(v *fsm.View, u *undoFile, run []fsm.Op) (*fsm.View, error) {
+	if isPolicyOp(run[0]) {
+		return p.undoPolicies(v, u, run)
+	}
 	if len(run) == 1 || !p.keepsAll(v, u, run) {
 		return p.undoEach(v, u, run)
 	}
