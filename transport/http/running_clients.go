@@ -138,7 +138,7 @@ func (n applyNode) CutOff(ctx context.Context, before, after *fsm.View) (clients
 // publishersLosingReceipts describes the NATS clients that have published, if a pattern loses its receipts. A node does not
 // record which clients wait for those.
 func (n applyNode) publishersLosingReceipts(ctx context.Context, before, after *fsm.View) (clients []string) {
-	if len(plan.Transition{Before: before, After: after}.EndedReceipts()) == 0 {
+	if !(plan.Transition{Before: before, After: after}).EndsReceipts() {
 		return nil
 	}
 

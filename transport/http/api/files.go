@@ -52,7 +52,8 @@ type ApplyFiles struct {
 	AllowEmpty bool `json:"allow_empty,omitempty"`
 	// AllowWidening permits ending the access default deny. It also lets Prune, an export or an undo file widen access.
 	AllowWidening bool `json:"allow_widening,omitempty"`
-	// AllowLoss permits a policy that may discard queued durable events. It also lets Prune or an export cut off running clients.
+	// AllowLoss permits a policy that may discard queued durable events, and a change that clears latest values. It also
+	// lets Prune or an export cut off running clients.
 	AllowLoss bool `json:"allow_loss,omitempty"`
 	// Takeover permits adding RMR listeners of which the cluster serves none yet, although another cluster may.
 	Takeover bool `json:"takeover,omitempty"`

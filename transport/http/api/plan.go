@@ -10,6 +10,8 @@ type Plan struct {
 	Losses []Loss `json:"losses,omitempty"`
 	// AtRisk counts the queued durable events that a weaker policy may discard.
 	AtRisk []Discarded `json:"at_risk,omitempty"`
+	// Cleared lists the topics with --latest that lose their values.
+	Cleared []string `json:"cleared,omitempty"`
 	// Gains lists the principals that gain access.
 	Gains []Gain `json:"gains,omitempty"`
 	// Warnings describe the gains, the events at risk, and what else weakens delivery.
@@ -32,8 +34,8 @@ type Gain struct {
 	Text string `json:"text"`
 }
 
-// NeedsConsent reports whether the change widens access, or may discard or set aside acknowledged durable events.
+// NeedsConsent reports whether the change widens access, clears latest values, or may discard or set aside acknowledged durable events.
 func (p Plan) NeedsConsent() bool {
 	durable := func(l Loss) bool { return l.Discarded != nil && l.Discarded.Durable }
-	return len(p.Gains)+len(p.AtRisk) > 0 || slices.ContainsFunc(p.Losses, durable)
+	return len(p.Gains)+len(p.AtRisk)+len(p.Cleared) > 0 || slices.ContainsFunc(p.Losses, durable)
 }

@@ -131,7 +131,8 @@ type Apply struct {
 	AllowEmpty bool `json:"allow_empty,omitempty"`
 	// AllowWidening permits ending the access default deny. It also lets Prune, an export or an undo file widen access.
 	AllowWidening bool `json:"allow_widening,omitempty"`
-	// AllowLoss permits a policy that may discard queued durable events. It also lets Prune or an export cut off running clients.
+	// AllowLoss permits a policy that may discard queued durable events, and a change that clears latest values. It also
+	// lets Prune or an export cut off running clients.
 	AllowLoss bool `json:"allow_loss,omitempty"`
 	// Takeover permits adding RMR listeners of which the cluster serves none yet, although another cluster may.
 	Takeover bool `json:"takeover,omitempty"`
@@ -157,6 +158,8 @@ type Applied struct {
 	Losses []Loss `json:"losses,omitempty"`
 	// AtRisk counts the queued durable events that a weaker policy may discard.
 	AtRisk []Discarded `json:"at_risk,omitempty"`
+	// Cleared lists the topics with --latest that lose their values.
+	Cleared []string `json:"cleared,omitempty"`
 	// Gains lists the principals that gain access.
 	Gains []Gain `json:"gains,omitempty"`
 	// BreaksSlice is the Breaks of [SliceChanged].

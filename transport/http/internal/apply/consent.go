@@ -31,6 +31,7 @@ func (p *applyPlan) report(ctx context.Context, observer Observer, d *desired) e
 	harm := observer.Harm(ctx, p.all, p.after)
 	p.out.Losses = harm.Losses
 	p.out.AtRisk = harm.AtRisk
+	p.out.Cleared = harm.Cleared
 	p.out.Gains = harm.Gains
 	p.out.Warnings = append(p.out.Warnings, harm.Warnings[:min(len(harm.Warnings), maxWarnings)]...)
 
@@ -109,7 +110,7 @@ func (p *applyPlan) cutOff(ctx context.Context, observer Observer) []string {
 	return all
 }
 
-// lossRefusal returns the refusal of a change that cuts off clients or may discard durable events, or "".
+// lossRefusal returns the refusal of a change that cuts off clients, may discard durable events or clears latest values, or "".
 func (p *applyPlan) lossRefusal() string {
 	var harms []string
 	if len(p.out.CutOff) > 0 {
@@ -122,6 +123,10 @@ func (p *applyPlan) lossRefusal() string {
 	}
 	if len(backlogs) > 0 {
 		harms = append(harms, "set a weaker policy, which may discard "+brief.List(backlogs, brief.Usual))
+	}
+
+	if len(p.out.Cleared) > 0 {
+		harms = append(harms, "clear "+plan.ValuesOf(p.out.Cleared))
 	}
 
 	if len(harms) == 0 {

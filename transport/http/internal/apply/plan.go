@@ -75,7 +75,7 @@ type applyPlan struct {
 	moved     []string            // describes the links that get another address
 	groups    [][]fsm.Op          // all ops but the routes; each group must be atomic
 	routes    *fsm.ChangeRoutes
-	// postponed holds the ops of an undo file that would leave a queue group without a durable policy in their place.
+	// postponed holds the ops of an undo file that a queue group or another policy does not allow in their place.
 	postponed []postponedOp
 	// routesFirst is set if the routes decide whether a topic can be destroyed. Otherwise they follow their topics.
 	routesFirst bool
@@ -303,6 +303,9 @@ func (p *applyPlan) describe(ctx context.Context) error {
 	if needsID && len(out.Changes)+len(out.Removed)+len(out.Added) > 0 {
 		receivers := p.transition().Losses(ctx) // without counts, which keep changing
 		values := []any{p.all.ClusterID, out.Changes, out.Removed, out.Added, receivers}
+		if len(out.Cleared) > 0 { // a topic that is created later may match a removed policy too
+			values = append(values, out.Cleared)
+		}
 		if p.all.Slice != p.after.Slice { // the lines do not show the texts
 			values = append(values, p.all.Slice, p.after.Slice)
 		}

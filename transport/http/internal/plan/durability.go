@@ -94,18 +94,23 @@ func (t Transition) policyWarnings() (all []string) {
 		}
 	}
 
-	for _, pattern := range t.EndedReceipts() {
+	for _, pattern := range t.endedReceipts() {
 		all = append(all, "this ends --receipts for "+pattern+"; a publisher that waits for a receipt, as js.Publish does, "+
 			"now gets an error although its event may be stored")
 	}
 	return all
 }
 
-// EndedReceipts returns the patterns whose policies no longer have receipts.
-func (t Transition) EndedReceipts() (patterns []string) {
+// EndsReceipts reports whether floe stops answering the NATS requests to some topics.
+func (t Transition) EndsReceipts() bool {
+	return len(t.endedReceipts()) > 0 || len(t.unanswered(t.Cleared())) > 0
+}
+
+// endedReceipts returns the patterns whose durable policies had receipts, and that no longer have any.
+func (t Transition) endedReceipts() (patterns []string) {
 	after := byPattern(t.After.Policies)
 	for _, was := range t.Before.Policies {
-		if was.Receipts && !after[was.Pattern].Receipts {
+		if was.Receipts && !answersRequests(after[was.Pattern]) {
 			patterns = append(patterns, was.Pattern)
 		}
 	}

@@ -52,7 +52,7 @@ func (t Transition) Plan(ctx context.Context) api.Plan {
 
 // Harm is like Plan, but omits Changes.
 func (t Transition) Harm(ctx context.Context) api.Plan {
-	p := api.Plan{Losses: t.Losses(ctx), AtRisk: t.atRisk(ctx)}
+	p := api.Plan{Losses: t.Losses(ctx), AtRisk: t.atRisk(ctx), Cleared: t.Cleared()}
 	if ctx.Err() != nil {
 		p.Warnings = append(p.Warnings, "there was no time to count all queued events; try a longer --timeout")
 	}
@@ -66,6 +66,6 @@ func (t Transition) Harm(ctx context.Context) api.Plan {
 	if warning := t.HiddenLinksWarning(); warning != "" {
 		p.Warnings = append(p.Warnings, warning)
 	}
-	p.Warnings = slices.Concat(p.Warnings, t.policyWarnings(), t.linkWarnings())
+	p.Warnings = slices.Concat(p.Warnings, t.latestWarnings(p.Cleared), t.policyWarnings(), t.linkWarnings())
 	return p
 }

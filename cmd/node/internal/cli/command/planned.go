@@ -64,6 +64,7 @@ func joinPlans(plans []api.Plan) api.Plan {
 			}
 		}
 		all.Losses = append(all.Losses, p.Losses...)
+		all.Cleared = append(all.Cleared, p.Cleared...)
 		all.Warnings = append(all.Warnings, p.Warnings...)
 	}
 	all.Warnings = slices.Compact(all.Warnings)

@@ -48,7 +48,7 @@ standard error what only a cluster can check.`,
 			f.Bool("allow-empty", false, "prune even if a file has no command")
 			f.Bool("allow-skipped", false, "prune even if a directory holds commands that are not applied")
 			command.AddWideningFlag(f, "let the files end the access default deny, and --prune, an export or an undo file widen access")
-			f.Bool("allow-loss", false, "let the files cut off running clients, or weaken the policy of queued durable events")
+			f.Bool("allow-loss", false, "let the files cut off running clients, clear latest values, or weaken the policy of queued durable events")
 			f.Bool("take-over", false, "add RMR listeners of which this cluster serves none yet; they then get its routes")
 			f.Bool("check", false, "only validate the files; also works without a node")
 			command.AddPlanFlags(f)
@@ -90,7 +90,7 @@ func runApply(ctx context.Context, s *command.Session, c *command.Call) (err err
 	return s.RunFlow(c, command.Flow{
 		Plan: func() (command.Preview, error) { return planApply(ctx, s, c, &req, &would) },
 		Commit: func(confirmed bool) error {
-			if confirmed && would.Refusal != "" && len(would.CutOff)+len(would.AtRisk) > 0 {
+			if confirmed && would.Refusal != "" && len(would.CutOff)+len(would.AtRisk)+len(would.Cleared) > 0 {
 				req.AllowLoss = true // only a terminal shows this preview
 			}
 			return applyFiles(ctx, s, c, req)
@@ -154,7 +154,7 @@ func planApply(ctx context.Context, s *command.Session, c *command.Call, req *ap
 	if err != nil {
 		return command.Preview{}, err
 	}
-	plan := api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Gains: would.Gains}
+	plan := api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Cleared: would.Cleared, Gains: would.Gains}
 	if !plan.NeedsConsent() && !would.BreaksSlice && len(would.CutOff) == 0 {
 		return command.Preview{}, nil
 	}

@@ -46,6 +46,7 @@ const (
 	widening    = "--allow-widening"
 	loss        = "--allow-loss"
 	durableA    = "policy set A --durable"
+	latestA     = "policy set A --latest"
 	keptWarning = `kept: topic "new", because it has subscribers; add it to the files, or remove it with floe destroy`
 )
 
@@ -83,6 +84,13 @@ var oldExportCases = []oldExportCase{
 	{name: "receipts with a publisher", after: []string{durableA + " --receipts", "nats-publish root A"},
 		want: refused, named: "if it waits for receipts", flag: loss},
 	{name: "receipts with only a subscriber", after: []string{durableA + " --receipts", "nats root A"}, want: reverted, named: "this ends --receipts"},
+	{name: "latest", after: []string{latestA}, want: refused, named: `clear the latest values of "A"`, flag: loss},
+	{name: "latest with a publisher", after: []string{latestA, "nats-publish root A"}, want: refused, named: "if it waits for receipts", flag: loss},
+	{name: "latest without a topic", after: []string{"policy set C --latest"}, want: reverted, named: "- policy set C"},
+	{name: "latest under another pattern", before: []string{latestA}, after: []string{"policy set * --latest", "policy remove A", "destroy B"},
+		want: reverted, named: "+ " + latestA},
+	{name: "topic with latest values", before: []string{"policy set new --latest"}, after: []string{"create new"},
+		want: refused, named: `clear the latest values of "new"`, flag: loss},
 	{name: "lifted age limit", before: []string{durableA + " --max-age 1h"}, after: []string{durableA}, want: reverted, named: "--max-age"},
 	{name: "lifted age limit with a backlog", before: []string{durableA + " --max-age 1h", "group add A g"},
 		after: []string{durableA, "pub A one"}, want: refused, named: `may discard 1 queued event of topic "A"`, flag: loss},
