@@ -308,7 +308,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			summary: "List the delivery policies, sorted by pattern."},
 		{pattern: "POST /v1/policies", id: "setPolicy", role: fsm.RoleOperate, grant: ungranted,
 			handler: withBody(s.topics.setPolicy, bodyLimit, "pattern"), plan: withBody(s.topics.planSetPolicy, bodyLimit, "pattern"),
-			summary: "Make the topics that match a pattern durable, or limit the age of their events."},
+			summary: "Make the topics that match a pattern durable, let them hold their latest values, or limit the age of their events."},
 		{pattern: "DELETE /v1/policies", id: "removePolicy", role: fsm.RoleOperate, grant: ungranted,
 			handler: call(s.topics.removePolicy), plan: call(s.topics.planRemovePolicy),
 			summary: "Remove a policy.", params: []param{aString.named("pattern", "the policy's pattern").require()}},

@@ -43,14 +43,25 @@ func (s *topicService) setPolicy(ctx context.Context, r *http.Request, req api.P
 	v := s.replica.View().VisibleTo(permissionsIn(ctx))
 	stored := PolicyToAPI(p.StoredAt(v.Version))
 	var warnings []string
-	if subject.HasFalseWildcard(p.Pattern) && len(plan.Matching(v.Graph, []string{p.Pattern})) == 0 {
-		warnings = append(warnings, subject.FalseWildcardWarning(p.Pattern))
+	if warning := unmatchedWarning(p); warning != "" && len(plan.Matching(v.Graph, []string{p.Pattern})) == 0 {
+		warnings = append(warnings, warning)
 	}
 	if p.Unlimited() && stored.KeepSeconds != 0 {
 		warnings = append(warnings, "--keep has a limit until all nodes are upgraded; set the policy again then to lift it")
 	}
 	stored.Warning = strings.Join(warnings, "; ")
 	return stored, nil
+}
+
+// unmatchedWarning returns the warning for a policy that matches no topic, or "" if it needs none.
+func unmatchedWarning(p fsm.Policy) string {
+	switch {
+	case subject.HasFalseWildcard(p.Pattern):
+		return subject.FalseWildcardWarning(p.Pattern)
+	case p.Latest:
+		return "no topic matches " + p.Pattern + " yet, and a subject without a topic holds no values; create each with floe create"
+	}
+	return ""
 }
 
 func (s *topicService) removePolicy(ctx context.Context, r *http.Request) (api.Removed, error) {
@@ -63,5 +74,11 @@ func appendPolicy(lines []string, p fsm.Policy, topic string) []string {
 	if p == (fsm.Policy{}) {
 		return lines
 	}
-	return append(lines, topic+": policy "+p.String())
+
+	lines = append(lines, topic+": policy "+p.String())
+	if p.Latest {
+		lines = append(lines, topic+": holds the last event of each operation and floe.key as a value; the leader sends the values "+
+			"to Ice subscribers and links")
+	}
+	return lines
 }

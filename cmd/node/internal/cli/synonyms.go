@@ -58,7 +58,7 @@ var commandSynonyms = map[string]string{
 	"cert show":      "cert/inspect cert/info",
 	"token":          "auth user users",
 	"token remove":   "token/forget",
-	"policy":         "durable persistent retention ttl policies",
+	"policy":         "durable persistent retention ttl policies latest retain retained",
 	"group":          "groups queue consumer workers",
 	"slice":          "schema schemas idl",
 	"slice load":     "slice/add slice/set slice/apply slice/import slice/upload",

@@ -72,6 +72,8 @@ on stderr. If the node fails and --addr lists others, the command fails over and
 says so on stderr; events published meanwhile are lost. Events arrive at most
 once, even on a durable topic. In floe admin it needs --count.
 
+On a topic with the policy --latest, its values come first, so --count 1 reads one.
+
 With --match, the arguments are NATS patterns: * is one part between dots, and >
 is all the rest. They match all topics, including later ones, and subjects
 without a topic. Quote them for the shell.

@@ -21,11 +21,11 @@ import (
 // PolicyCommands returns floe policy and its subcommands.
 func PolicyCommands() []*command.Spec {
 	return []*command.Spec{
-		{Name: "policy", Short: "make topics durable, or limit the age of their events",
+		{Name: "policy", Short: "make topics durable, hold their latest values, or limit their events' age",
 			Long: `Set how the events of topics are delivered. Patterns are those of NATS: * is one
 part of a name between dots, and > is all the rest. They also cover topics that
-are created later. If several match, a topic is durable or has receipts if any
-says so, and the shortest --max-age and the longest --keep and --retry apply.`,
+are created later. If several match, any of them can turn on --durable, --receipts
+or --latest, and the shortest --max-age and the longest --keep and --retry apply.`,
 			Example: "floe policy list"},
 		{Name: "set", Parent: "policy", Args: "PATTERN", Min: 1, Max: 1, HasJSON: true,
 			Short: "add or replace the policy of a pattern",
@@ -40,7 +40,13 @@ Without --keep, links and named subscribers stay until you remove them. A
 subscriber whose identity is a UUID cannot return, and is kept for an hour.
 
 With --receipts, floe answers each NATS request to these topics itself, so
-js.Publish works, and no subscriber can reply.`,
+js.Publish works, and no subscriber can reply.
+
+With --latest, a topic holds the last event of each operation and floe.key, on
+every node. A subscriber or link gets those values first and then newer ones; it
+may skip or repeat some, but ends on the last. floe answers NATS requests to such
+a topic itself. Its pattern must not overlap a durable one. Use it for state, and
+never for commands. Create each topic: a subject without one holds no values.`,
 			Flags: func(f *pflag.FlagSet) {
 				command.AddPlanFlags(f)
 				f.Bool("durable", false, "deliver acknowledged events at least once")
@@ -59,12 +65,15 @@ js.Publish works, and no subscriber can reply.`,
 					flagvalue.MarkNotInherited(f, name)
 				}
 			},
-			Example: "floe policy set 'orders.>' --durable --keep 24h --retry 5s\nfloe policy set 'robot.*.cmd' --max-age 2s",
-			Run:     runPolicySet},
+			Example: "floe policy set 'orders.>' --durable --keep 24h --retry 5s\nfloe policy set 'robot.*.cmd' --max-age 2s\n" +
+				"floe policy set 'robot.*.state' --latest",
+			Run: runPolicySet},
 		{Name: "list", Parent: "policy", HasJSON: true, HasStale: true,
 			Short: "list the policies", Example: "floe policy list", Run: runPolicyList},
 		{Name: "remove", Parent: "policy", Args: "PATTERN", Min: 1, Max: 1,
-			Short:   "remove the policy of a pattern",
+			Short: "remove the policy of a pattern",
+			Long: `Remove the policy of a pattern. A topic that no longer has --latest loses its
+values. To keep them under another pattern, set that policy first.`,
 			Example: "floe policy remove 'orders.>'",
 			Flags:   command.AddPlanFlags,
 			Run:     runPolicyRemove},
@@ -113,6 +122,10 @@ func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) erro
 	if old.Durable && !c.Flags.Changed("durable") { // the user may only mean to add --max-age
 		return command.Usagef("this replaces the durable policy of %s: add --durable to keep that, or --durable=false", p.Pattern)
 	}
+	if old.Latest && !c.Flags.Changed("latest") {
+		return command.Usagef("this replaces the policy --latest of %s: add --latest to keep its values, or --latest=false", p.Pattern)
+	}
+
 	var set api.Policy
 	request := func(to *client.Client) (err error) {
 		set, err = to.SetPolicy(ctx, http.PolicyToAPI(p))
@@ -189,12 +202,20 @@ func runPolicyList(ctx context.Context, s *command.Session, _ *command.Call) err
 		if showsReceipts {
 			header += "\tRECEIPTS"
 		}
+		showsLatest := slices.ContainsFunc(all, func(p api.Policy) bool { return p.Latest })
+		if showsLatest {
+			header += "\tLATEST"
+		}
+
 		w := s.Columns(header)
 		for _, p := range all {
 			console.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d", p.Pattern, yesOrNo(p.Durable), keepColumn(p),
 				policyTime(p.MaxAgeSeconds), policyTime(p.RetrySeconds), countMatching(topics, p.Pattern))
 			if showsReceipts {
 				console.Fprintf(w, "\t%s", yesOrNo(p.Receipts))
+			}
+			if showsLatest {
+				console.Fprintf(w, "\t%s", yesOrNo(p.Latest))
 			}
 			console.Fprintf(w, "\n")
 		}
