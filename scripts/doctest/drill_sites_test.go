@@ -96,7 +96,7 @@ func (c *company) swapIceBox(orders *source, readings []*source) {
 		} else {
 			c.startService(s, swap.command("floe --Ice.Config"))
 		}
-		c.on(s.server, func() { swap.run("--durable", "--max-age") })
+		c.on(s.server, func() { swap.run("--durable", "--max-age", "create state.", "--latest") })
 		c.judge("swap icebox at "+s.name, refused, repeated)
 	}
 	orders.resume()
