@@ -1,5 +1,5 @@
 // @ts-check
-// The live view of the selected topic's events, and the form that publishes one.
+// The live view of the selected topic's events or latest values, and the form that publishes one.
 
 import { bytes, el, plain, plural, whole, write } from './dom.js';
 import { says, send } from './send.js';
@@ -14,7 +14,7 @@ import { element, errorText, invalidCost, parseCost } from './view.js';
  */
 
 // The view shows the newest events, and the beginning of each payload.
-const shownEvents = 100, shownBytes = 3000;
+const shownEvents = 100, shownBytes = 3000, shownKeyLength = 30;
 // Watching stops at either limit. A browser that cannot keep up with a topic would build a backlog on the node.
 const maxEvents = 10000, maxTransfer = 64 << 20;
 const paintMillis = 250;
@@ -26,6 +26,7 @@ export class Events {
   #topic;
   /** @type {AbortController | undefined} */
   #watching;
+  #showsValues = false;
   #button = element('watch', HTMLButtonElement);
   #list = element('event-list', HTMLElement);
   #status = element('event-status', HTMLElement);
@@ -35,7 +36,7 @@ export class Events {
   /** @param {import('./view.js').Page} page */
   constructor(page) {
     this.#page = page;
-    this.#button.addEventListener('click', () => this.#watching ? this.stop() : this.#watch());
+    this.#button.addEventListener('click', () => this.#watching ? this.stop() : this.#watch({ requested: true }));
     element('publish', HTMLFormElement).addEventListener('submit', (e) => {
       e.preventDefault();
       this.#publish();
@@ -46,9 +47,21 @@ export class Events {
   select(topic) {
     this.stop();
     this.#topic = topic;
+    this.#showsValues = false;
     this.#list.replaceChildren();
     this.#said.replaceChildren();
     this.#status.replaceChildren('Watch subscribes to this topic and shows its latest events.');
+  }
+
+  /**
+   * Starts or ends the view of the topic's latest values. After a click on Stop, it stays stopped.
+   * @param {boolean} on
+   */
+  showValues(on) {
+    if (on === this.#showsValues) return;
+    this.#showsValues = on;
+    this.stop();
+    if (on) this.#watch({ requested: false });
   }
 
   /**
@@ -67,23 +80,19 @@ export class Events {
     write(this.#button, 'Watch');
   }
 
-  async #watch() {
+  /** @param {{requested: boolean}} by whether the user has asked for it, and so may be asked for a token */
+  async #watch({ requested }) {
     const topic = this.#topic;
     if (topic === undefined) return;
     const watching = this.#watching = new AbortController();
     write(this.#button, 'Stop');
     this.#list.replaceChildren();
-    /** @type {{at: Date, event: Received, line: Line}[]} */
-    let fresh = [];
+    const rows = this.#showsValues ? new ValueRows(this.#list) : new EventRows(this.#list);
     let state = 'Connecting …', count = 0, missed = 0, transfer = 0, gap = '';
     const paint = () => {
-      const newest = fresh.slice(-shownEvents).reverse();
-      this.#list.prepend(...newest.map(({ at, event, line }) => eventRow(clock(at), event, line)));
-      fresh = [];
-      while (this.#list.children.length > shownEvents) this.#list.lastElementChild?.remove();
-      const shown = count > shownEvents ? `, the last ${shownEvents} shown` : '';
+      rows.paint();
       const lost = missed ? `, ${whole(missed)} missed` : '';
-      write(this.#status, `${state} ${plural(count, 'event')}${shown}${lost}.${gap}`);
+      write(this.#status, `${state} ${rows.summary(count)}${lost}.${gap}`);
     };
     const painter = setInterval(paint, paintMillis);
     let failure;
@@ -95,7 +104,7 @@ export class Events {
         missed += line.missed ?? 0;
         transfer += length;
         if (!line.event) return;
-        fresh.push({ at: new Date(), event: line.event, line });
+        rows.add(line.event, line);
         if (++count >= maxEvents || transfer >= maxTransfer) this.stop('Stopped at the limit:');
       });
     } catch (error) {
@@ -108,7 +117,7 @@ export class Events {
     paint();
     if (failure) {
       says(this.#status, plain(errorText(failure)), true);
-      this.#page.refused(failure);
+      if (requested) this.#page.refused(failure);
     }
   }
 
@@ -122,12 +131,83 @@ export class Events {
   }
 }
 
+// EventRows lists the newest events first.
+class EventRows {
+  /** @type {{at: Date, event: Received, line: Line}[]} */
+  #fresh = [];
+  #list;
+
+  /** @param {HTMLElement} list */
+  constructor(list) { this.#list = list; }
+
+  /**
+   * @param {Received} event
+   * @param {Line} line
+   */
+  add(event, line) { this.#fresh.push({ at: new Date(), event, line }); }
+
+  paint() {
+    const newest = this.#fresh.slice(-shownEvents).reverse();
+    this.#list.prepend(...newest.map(({ at, event, line }) => eventRow(clock(at), event, line)));
+    this.#fresh = [];
+    while (this.#list.children.length > shownEvents) this.#list.lastElementChild?.remove();
+  }
+
+  /** @param {number} count the events so far */
+  summary(count) { return plural(count, 'event') + (count > shownEvents ? `, the last ${shownEvents} shown` : ''); }
+}
+
+// ValueRows has one row for each operation and floe.key, so that a busy key displaces no other. A row has no time,
+// because the age of a value is unknown.
+class ValueRows {
+  /** @type {Set<string>} */
+  #ids = new Set();
+  /** @type {Map<string, {key: string, event: Received, line: Line}>} */
+  #fresh = new Map();
+  /** @type {Map<string, HTMLElement>} */
+  #rows = new Map();
+  #list;
+
+  /** @param {HTMLElement} list */
+  constructor(list) { this.#list = list; }
+
+  /**
+   * @param {Received} event
+   * @param {Line} line
+   */
+  add(event, line) {
+    const key = event.context?.['floe.key'] ?? '';
+    const id = JSON.stringify([event.operation, key]);
+    this.#ids.add(id);
+    this.#fresh.set(id, { key, event, line });
+  }
+
+  paint() {
+    for (const [id, { key, event, line }] of this.#fresh) {
+      const old = this.#rows.get(id);
+      if (!old && this.#rows.size >= shownEvents) continue;
+
+      const row = eventRow(plain(key.slice(0, shownKeyLength)), event, line);
+      row.toggleAttribute('open', old?.hasAttribute('open') ?? false);
+      if (old) old.replaceWith(row);
+      else this.#list.append(row);
+      this.#rows.set(id, row);
+    }
+    this.#fresh.clear();
+  }
+
+  summary() {
+    const count = this.#ids.size;
+    return plural(count, 'value') + (count > shownEvents ? `, the first ${shownEvents} shown` : '');
+  }
+}
+
 /** @param {Date} at */
 const clock = (at) => at.toTimeString().slice(0, 8);
 
 /**
  * Returns one line for an event, which expands to its details.
- * @param {string} label its time or position
+ * @param {string} label its time, position or key
  * @param {Received} event
  * @param {Line} line
  */

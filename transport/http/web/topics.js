@@ -32,6 +32,7 @@ export class Topics {
     this.events = new Events(page);
     this.failed = new Failed(page);
     this.trace = new Trace(page, (hops) => this.graph.trace(hops));
+    document.addEventListener('visibilitychange', () => this.followValues());
     byID('topic-search').addEventListener('input', () => this.refill());
     byID('topic-order').addEventListener('change', () => this.refill());
   }
@@ -157,6 +158,12 @@ export class Topics {
 
   policy(name) { return this.own?.topics.find((t) => t.name === name)?.policy; }
 
+  // followValues shows the selected topic's latest values while they are in sight. A browser has few connections for all its tabs.
+  followValues() {
+    const inSight = this.page.view === 'topics' && !document.hidden;
+    this.events.showValues(inSight && Boolean(this.policy(this.selected)?.latest));
+  }
+
   // linkedFrom adds the links from other clusters to the graph, in place of the previous ones.
   linkedFrom(incoming) {
     const text = (links) => JSON.stringify(links.map((l) => [l.from, l.to, l.cost]));
@@ -169,6 +176,7 @@ export class Topics {
   detail() {
     const name = this.selected, on = this.page.editing;
     this.events.enable(on);
+    this.followValues();
     this.failed.draw();
     const changeable = on && name !== undefined && this.answer?.kind !== 'no_such_topic';
     if (!this.form || this.form.name !== name || this.form.changeable !== changeable) {
@@ -322,6 +330,7 @@ function policyNote(p) {
   return el('p', { class: 'note' },
     p.durable ? `Durable: delivered at least once to Ice subscribers, declared queue groups and links, but not to other NATS or HTTP subscribers. An unreachable Ice subscriber is kept ${kept}. ` : '',
     p.retry_seconds ? `A failed event is repeated for ${time(p.retry_seconds)}, and then set aside. ` : '',
-    p.receipts ? 'floe answers each NATS request with a receipt. ' : '',
-    p.max_age_seconds ? `Events expire after ${time(p.max_age_seconds)}.` : '');
+    p.latest ? 'Holds the last event of each operation and floe.key, which a new subscriber gets first. ' : '',
+    p.receipts || p.latest ? 'floe answers each NATS request with a receipt. ' : '',
+    p.max_age_seconds ? `Events expire after ${time(p.max_age_seconds)}${p.latest ? ', except as values for Ice subscribers and links' : ''}.` : '');
 }

@@ -23,6 +23,7 @@ async function run(page, contents) {
   const { outputFiles } = await esbuild.build({ stdin, bundle: true, format: 'esm', write: false });
   await page.addScriptTag({ type: 'module', content: outputFiles[0].text });
 }
+exports.run = run;
 
 /**
  * Opens a page in which wsconnect is global.
