@@ -65,12 +65,15 @@ func (c *clock) hear(reached int64) {
 	c.offset = max(c.offset, reached+1-int64(c.read))
 }
 
-// yieldsTo reports whether this node leaves its era for another. One that has met no node yields to those that have.
+// yieldsTo reports whether this node leaves its era for another.
 func (c *clock) yieldsTo(other era, shared bool) bool {
-	if c.shared != shared {
+	switch {
+	case c.shared != shared:
 		return shared
+	case shared: // most nodes are likely to have the older one
+		return other < c.era
 	}
-	return other < c.era
+	return other > c.era // so it follows the eras of both nodes' files
 }
 
 // enter switches to another era, whose time is now. It returns by how much the times of the former era must move.

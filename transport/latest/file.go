@@ -75,8 +75,9 @@ func (s *Store) save() *saved {
 	return f
 }
 
-// succeed gives a store that is not in use yet a later era than that of its file, whatever the wall clock says.
-func (s *Store) succeed(f *saved) { s.clock.era = max(s.clock.era, f.era+1) }
+// succeed gives a store that is not in use yet a later era than that of its file, whatever the wall clock says. The origin keeps it
+// apart from those of the other nodes.
+func (s *Store) succeed(f *saved) { s.clock.era = max(s.clock.era, f.era+1+era(s.clock.origin)) }
 
 // load merges the values of a file. It leaves in f the frames with topics that the view may not have yet.
 func (s *Store) load(f *saved) error {

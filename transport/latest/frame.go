@@ -115,7 +115,7 @@ func (w *frameWriter) addValue(s *slot, v *Value) {
 	if v.Linked {
 		flags |= flagLinked
 	}
-	if v.source != (stamp{}) {
+	if v.source != (valueID{}) {
 		flags |= flagSource
 	}
 
@@ -137,7 +137,7 @@ func readValue(d *proto.Decoder) (v Value, arrived arrivals) {
 	v = Value{Foreign: flags&flagForeign != 0, Linked: flags&flagLinked != 0, stamp: readStamp(d), Cost: d.Int32()}
 	v.Tail = bytes.Clone(d.Bytes())
 	if flags&flagSource != 0 {
-		v.source = readStamp(d)
+		v.source = readID(d)
 	}
 
 	for range d.Byte() {

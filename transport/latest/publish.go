@@ -52,17 +52,17 @@ func (s *Store) Put(id topics.ID, ev Value, via any) (Value, error) {
 		arrived = slot.arrivals
 	}
 	if ev.Linked {
-		ev.source = stampOfID(parts.Context)
+		ev.source = idOf(parts.Context)
 	}
-	fromValue := ev.source != stamp{}
-	if fromValue && arrived.covers(ev.source) {
+	fromValue := ev.source != valueID{}
+	if fromValue && slot != nil && slot.isRepeat(ev.source) {
 		return Value{}, ErrNoValue
 	}
 	if fromValue {
-		arrived = arrived.union(arrivals{ev.source})
+		arrived = arrived.union(arrivals{ev.source.stamp})
 	}
 
-	v := ev.stamped(&parts, s.clock.next())
+	v := ev.stamped(&parts, s.nextID())
 	if !v.Linked && s.isOutdated(t, slot, v.stamp) { // a link cannot be told, so its event just loses
 		return Value{}, s.refuse(t.Name, Outdated, ErrOutdated)
 	}
@@ -75,6 +75,18 @@ func (s *Store) Put(id topics.ID, ev Value, via any) (Value, error) {
 		s.keepOrderOfSource(t.slots[string(s.name)], v)
 	}
 	return v, nil
+}
+
+func (s *Store) nextID() valueID { return valueID{s.clock.next(), s.checksum} }
+
+// isRepeat reports whether a value from another cluster brings nothing new. Only that cluster can order two of its eras, so between
+// those the later arrival holds.
+func (s *slot) isRepeat(id valueID) bool {
+	held := s.value.source
+	if held.cluster == id.cluster && held != (valueID{}) {
+		return held.era == id.era && held.compareInEra(id.stamp) >= 0
+	}
+	return s.arrivals.covers(id.stamp)
 }
 
 // isOutdated reports whether the key of s.name has a newer value than a new stamp, which happens only after a pause. slot may be nil.
@@ -104,11 +116,11 @@ func (s *Store) keepOrderOfSource(arrived *slot, v Value) {
 	}
 	newerThere := slices.DeleteFunc(arrived.key.slots(), func(other *slot) bool {
 		source := other.value.source
-		return source.era != v.source.era || source.compareInEra(v.source) <= 0
+		return source.era != v.source.era || source.compareInEra(v.source.stamp) <= 0
 	})
 
 	for _, other := range newerThere {
-		s.merge(other.topic, []byte(other.name), other.value.restamped(s.clock.next()), other.arrivals, false)
+		s.merge(other.topic, []byte(other.name), other.value.restamped(s.nextID()), other.arrivals, false)
 	}
 }
 

@@ -8,6 +8,7 @@ package latest
 
 import (
 	"cmp"
+	"hash/crc32"
 	"math"
 	"math/rand/v2"
 	"strings"
@@ -53,6 +54,7 @@ type Store struct {
 	mu        sync.Mutex
 	view      *fsm.View // while mu is held
 	clusterID string
+	checksum  uint32 // of clusterID
 	clock     clock
 	topics    map[topics.ID]*topic
 	subjects  subjectTree
@@ -106,8 +108,9 @@ func (s *Store) lock() {
 		return
 	}
 
-	s.clusterID = s.view.ClusterID // topic ids mean something else in another cluster
-	for _, t := range s.topics {
+	s.clusterID = s.view.ClusterID
+	s.checksum = crc32.ChecksumIEEE([]byte(s.clusterID))
+	for _, t := range s.topics { // their ids mean something else in another cluster
 		s.drop(t)
 	}
 	s.endStreams()
@@ -261,10 +264,16 @@ func (s *Store) enterEra(next era, now int64) {
 	s.role.aloneSince += shift
 
 	for _, slot := range s.changes.after(0) {
-		if at := slot.value.stamp; at.era == former {
-			slot.value = slot.value.restamped(stamp{era: next, time: at.time + shift, origin: at.origin})
-		} else if at.era == next {
+		at := slot.value.stamp
+		moved := stamp{era: next, time: at.time + shift, origin: at.origin}
+		switch {
+		case at.era == next:
 			s.clock.hear(at.time)
+		case at.era != former:
+		case s.clock.shared: // links may have carried it, and must recognize its repeat
+			slot.value.stamp = moved
+		default:
+			slot.value = slot.value.restamped(valueID{moved, s.checksum})
 		}
 	}
 

@@ -28,14 +28,14 @@ type Value struct {
 	Linked bool
 
 	stamp stamp
-	// source is the stamp that a linked value had in another cluster, or zero.
-	source stamp
+	// source is the id that a linked value had in another cluster, or zero.
+	source valueID
 }
 
 // crosses reports whether a link with that cost carries the value.
 func (v *Value) crosses(cost int32) bool { return !v.Linked && topics.Passes(cost, v.Cost) }
 
-// stamp orders the values of a cluster; see [clock.compare]. A value's floe.id is the text of its stamp.
+// stamp orders the values of a cluster; see [clock.compare].
 type stamp struct {
 	era    era
 	time   int64 // nanoseconds on the era's clock
@@ -45,11 +45,25 @@ type stamp struct {
 // origin is the random id of a node's process.
 type origin uint32
 
+// valueID is the content of a value's floe.id. It has the first stamp under which several nodes could know the value.
+type valueID struct {
+	stamp
+	cluster uint32 // a checksum of the cluster's id
+}
+
 const (
-	stampSize = 8 + 8 + 4
+	rawIDSize = 8 + 8 + 4 + 4
 	idPrefix  = "v"
-	idSize    = len(idPrefix) + (stampSize*8+5)/6
+	idSize    = len(idPrefix) + rawIDSize*4/3
 )
+
+func (id valueID) append(dst []byte) []byte {
+	return binary.LittleEndian.AppendUint32(id.stamp.append(dst), id.cluster)
+}
+
+func readID(d *proto.Decoder) valueID {
+	return valueID{stamp: readStamp(d), cluster: uint32(d.Int32())}
+}
 
 // IDOverhead is the most by which a value's tail is longer than the event's.
 const IDOverhead = 4 + 1 + len(idEntry) + 1 + idSize
@@ -69,23 +83,23 @@ func (s stamp) compareInEra(other stamp) int {
 	return cmp.Or(cmp.Compare(s.time, other.time), cmp.Compare(s.origin, other.origin))
 }
 
-// stampOfID returns the stamp in an event's floe.id, or zero if the event was no value.
-func stampOfID(context proto.Context) stamp {
+// idOf returns an event's floe.id, or zero if the event was no value.
+func idOf(context proto.Context) valueID {
 	id, _ := context.Lookup(idEntry)
 	text, isValue := bytes.CutPrefix(id, []byte(idPrefix))
 	if !isValue || len(id) != idSize {
-		return stamp{}
+		return valueID{}
 	}
 
-	raw, err := base64.RawURLEncoding.AppendDecode(make([]byte, 0, stampSize), text)
-	if err != nil || len(raw) != stampSize {
-		return stamp{}
+	raw, err := base64.RawURLEncoding.AppendDecode(make([]byte, 0, rawIDSize), text)
+	if err != nil || len(raw) != rawIDSize {
+		return valueID{}
 	}
-	return readStamp(decoderOf(raw))
+	return readID(decoderOf(raw))
 }
 
-// stamped returns v with a new stamp, and with a new tail that has it as the floe.id. parts is the decoded tail of v.
-func (v Value) stamped(parts *proto.Event, s stamp) Value {
+// stamped returns v with the stamp of an id, and with a new tail that has that floe.id. parts is the decoded tail of v.
+func (v Value) stamped(parts *proto.Event, id valueID) Value {
 	entries := 1
 	for key := range parts.Context.All() {
 		if string(key) != idEntry {
@@ -103,16 +117,16 @@ func (v Value) stamped(parts *proto.Event, s stamp) Value {
 	}
 
 	tail = append(proto.AppendSize(proto.AppendString(tail, idEntry), idSize), idPrefix...)
-	tail = base64.RawURLEncoding.AppendEncode(tail, s.append(make([]byte, 0, stampSize)))
+	tail = base64.RawURLEncoding.AppendEncode(tail, id.append(make([]byte, 0, rawIDSize)))
 	v.Tail = append(tail, parts.Encaps...)
-	v.stamp = s
+	v.stamp = id.stamp
 	return v
 }
 
 // restamped is stamped for a value that a store holds.
-func (v Value) restamped(s stamp) Value {
+func (v Value) restamped(id valueID) Value {
 	parts, _ := proto.ParseTail(v.Tail) // the store has parsed it before
-	return v.stamped(&parts, s)
+	return v.stamped(&parts, id)
 }
 
 // appendName appends what identifies an event's slot within its topic: the operation and the key.
