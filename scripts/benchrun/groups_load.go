@@ -114,7 +114,7 @@ func (l groupPublishing) run(ctx context.Context, b *bench, kind system) (sample
 func (l groupPublishing) addWaitingPublishers(ctx context.Context, f *natsFleet, c *durableClients) error {
 	event := newGroupEvent()
 	for range l.connections {
-		js, err := f.connectJetStream()
+		js, err := f.connectJetStream(0)
 		if err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func (l groupPublishing) addWaitingPublishers(ctx context.Context, f *natsFleet,
 
 // addAsyncPublisher ignores the responses, because a refused event is missing from the count of deliveries.
 func (l groupPublishing) addAsyncPublisher(ctx context.Context, f *natsFleet, c *durableClients) error {
-	js, err := f.connectJetStream(jetstream.WithPublishAsyncMaxPending(l.outstanding))
+	js, err := f.connectJetStream(0, jetstream.WithPublishAsyncMaxPending(l.outstanding))
 	if err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (l groupRefusals) run(ctx context.Context, b *bench, kind system) (sample, 
 
 // publishSteadily writes the time into each event, and waits for its receipt.
 func publishSteadily(ctx context.Context, f *natsFleet, events [][]byte) error {
-	js, err := f.connectJetStream()
+	js, err := f.connectJetStream(0)
 	if err != nil {
 		return err
 	}

@@ -111,7 +111,7 @@ func joinGroup(conn *nats.Conn, subject string, pool *workerPool) error {
 
 // declareConsumer creates a file stream with a durable pull consumer.
 func declareConsumer(ctx context.Context, f *natsFleet, settings groupSettings) (server groupServer, err error) {
-	js, err := f.connectJetStream()
+	js, err := f.connectJetStream(0)
 	if err != nil {
 		return server, err
 	}
@@ -137,9 +137,9 @@ func declareConsumer(ctx context.Context, f *natsFleet, settings groupSettings) 
 	return server, err
 }
 
-// connectJetStream returns JetStream's client on a new connection to the first node. It also publishes to floe.
-func (f *natsFleet) connectJetStream(options ...jetstream.JetStreamOpt) (jetstream.JetStream, error) {
-	conn, err := f.connect(0)
+// connectJetStream returns JetStream's client on a new connection to a node. It also publishes to floe.
+func (f *natsFleet) connectJetStream(node int, options ...jetstream.JetStreamOpt) (jetstream.JetStream, error) {
+	conn, err := f.connect(node)
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ func (m metric) isLoss() bool { return m == loss || m == outageLost }
 
 // hasRatio reports whether dividing the sides' values makes sense.
 func (m metric) hasRatio() bool {
-	return !m.isLoss() && m != outageRefused && m != cores && m != diskSyncs
+	return !m.isLoss() && m != outageRefused && m != cores && m != diskSyncs && m != skipped
 }
 
 // isDiagnostic reports whether m only helps to tune or to judge a run. The page leaves such metrics out.

@@ -36,6 +36,8 @@ type natsCluster struct {
 	grant bool // clients log in, and may use only allSubjects
 	// jetStream gives nats-server a file store that syncs before each acknowledgement.
 	jetStream bool
+	// defaultSync leaves that store its default instead, which syncs in the background.
+	defaultSync bool
 	// webSocket makes the clients use WebSocket, without TLS or compression.
 	webSocket bool
 }
@@ -142,7 +144,11 @@ func (f *natsFleet) startPeer(ctx context.Context, nodes []nodeConfig) error {
 			f.password = peerPassword
 		}
 		if f.jetStream {
-			config += fmt.Sprintf("server_name: %s\njetstream {store_dir: %q, sync_interval: always}\n", n.id, n.dir)
+			syncing := ", sync_interval: always"
+			if f.defaultSync {
+				syncing = ""
+			}
+			config += fmt.Sprintf("server_name: %s\njetstream {store_dir: %q%s}\n", n.id, n.dir, syncing)
 		}
 		if len(nodes) > 1 {
 			config += fmt.Sprintf("cluster {\nname: bench\nlisten: %q\nadvertise: %q\n%s\n%s\n}\n", n.peer,

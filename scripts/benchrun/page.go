@@ -23,7 +23,7 @@ const (
 // others without it.
 var standalone = []string{
 	orderedSuite, graphSuite, queuesSuite,
-	natsSuite, jsonSuite, interfacesSuite, rmrSuite, "scale", linksSuite, groupsSuite, "changes", "outage",
+	natsSuite, jsonSuite, interfacesSuite, rmrSuite, "scale", linksSuite, groupsSuite, latestSuite, "changes", "outage",
 }
 
 // variants matches the rows that repeat another with more clients, subjects or events, or with TLS.

@@ -28,7 +28,7 @@ const defaultRounds, slowRounds = 5, 3
 // publicationOrder is the order in which "scripts/bench all" runs the suites.
 var publicationOrder = []string{
 	iceSuite, orderedSuite, graphSuite, natsSuite, queuesSuite,
-	jsonSuite, interfacesSuite, groupsSuite, "changes", "outage", rmrSuite, "scale", linksSuite,
+	jsonSuite, interfacesSuite, groupsSuite, latestSuite, "changes", "outage", rmrSuite, "scale", linksSuite,
 }
 
 // suites holds the benchmarks by name. Each registers itself in an init function.
