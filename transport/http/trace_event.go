@@ -36,7 +36,7 @@ func (s *traceService) explainEvent(p *access.Permissions, topic *delivery.Topic
 	if seen.More > 0 {
 		t.why("%s not listed", api.Plural(seen.More, "receiver"))
 	}
-	if len(t.out.Receivers)+len(t.out.Native) == 0 {
+	if len(t.out.Receivers)+len(t.out.Native)+t.viaLeader == 0 {
 		t.why("the event had no receivers")
 	}
 	return t.out
@@ -60,6 +60,7 @@ type eventTrace struct {
 	permissions *access.Permissions
 	seen        *delivery.Traced
 	nextOffer   int // index of the first entry of seen.Offers that has not been added yet
+	viaLeader   int // receivers that get the event as a value, and so have no outcome here
 	out         *api.EventTrace
 }
 
@@ -85,6 +86,9 @@ func (t *eventTrace) hop(i int) {
 	}
 	if h.Target == nil {
 		t.offers(i, to, remoteReceiver(to, h.Link.Remote))
+		if t.isValueOn(t.out.Topic) {
+			t.leftToLeader("  " + remoteReceiver(to, h.Link.Remote))
+		}
 		return
 	}
 	t.topic(h.Target, i, "  ")
@@ -124,10 +128,31 @@ func (t *eventTrace) topic(topic *topics.Topic, hop int, indent string) {
 		t.why("%s%s: no subscribers", indent, name)
 	}
 	t.offers(hop, "", name)
+	if t.isValueOn(topic.Name) {
+		for _, s := range topic.Subscriptions[:min(len(topic.Subscriptions), maxLeftToLeader)] {
+			t.leftToLeader(indent + name + " -> subscriber " + identityText(s.Identity))
+		}
+		if more := len(topic.Subscriptions) - maxLeftToLeader; more > 0 {
+			t.why("%sand %d more", indent, more)
+		}
+	}
 	t.out.Native = append(t.out.Native, natives...)
 	for _, line := range nativeLines {
 		t.why("%s%s", indent, line)
 	}
+}
+
+// maxLeftToLeader limits the subscribers of a topic with latest values that a trace names.
+const maxLeftToLeader = 100
+
+// isValueOn reports whether the event became a latest value of a topic that it reached.
+func (t *eventTrace) isValueOn(topic string) bool {
+	return t.seen.Came != delivery.ToOne && t.seen.View.PolicyOf(topic).Latest
+}
+
+func (t *eventTrace) leftToLeader(who string) {
+	t.viaLeader++
+	t.why("%s: left to the leader, which sends this value or a newer one", who)
 }
 
 func offerOutcome(o *delivery.Offer) api.Outcome {
