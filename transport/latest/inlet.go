@@ -78,10 +78,11 @@ func (i *inlet) close() {
 	}
 }
 
-// want requests the versions after a position, and says which origins this node hears.
+// want requests the versions after a position, and says which origins this node hears. Its own is one of them.
 func (i *inlet) want(after uint64) {
 	i.request++
-	frame := proto.AppendSize(appendNumber(appendNumber([]byte{recordWant}, i.request), after), len(i.store.inlets))
+	frame := proto.AppendSize(appendNumber(appendNumber([]byte{recordWant}, i.request), after), 1+len(i.store.inlets))
+	frame = proto.AppendInt32(frame, int32(i.store.clock.origin))
 	for heard := range i.store.inlets {
 		frame = proto.AppendInt32(frame, int32(heard.origin))
 	}

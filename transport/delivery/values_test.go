@@ -1,0 +1,169 @@
+package delivery
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/transport/latest"
+)
+
+// valueHub is a hub in virtual time, with the topics a, b and c. Each has the subscriber s.
+type valueHub struct {
+	*Hub
+	*fakeGroup
+	t      *testing.T
+	opener *fakeOpener
+}
+
+func testValues(t *testing.T, patterns []string, test func(*valueHub)) {
+	synctest.Test(t, func(t *testing.T) {
+		v := &valueHub{fakeGroup: newGroup(), t: t, opener: newOpener()}
+		for _, topic := range []string{"a", "b", "c"} {
+			v.create(topic)
+			v.subscribe(topic, "s", topics.Setting{Key: "retryCount", Value: "-1"})
+		}
+		v.holdValues(patterns...)
+		v.Hub = start(t, Config{Cluster: v.fakeGroup, Opener: v.opener, Values: latest.NewStore(latest.Config{View: v.View, Limit: 1})})
+		v.Resume()
+		test(v)
+	})
+}
+
+func (v *valueHub) holdValues(patterns ...string) {
+	for _, pattern := range patterns {
+		v.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: pattern, Latest: true}})
+	}
+}
+
+func (v *valueHub) publish(topic string, operations ...string) {
+	for _, operation := range operations {
+		v.Topic(topic).Publish(event(operation, nil), nil)
+	}
+}
+
+func (v *valueHub) want(receiver string, operations ...string) {
+	v.t.Helper()
+	time.Sleep(time.Minute)
+	if diff := cmp.Diff(v.opener.got(receiver), operations); diff != "" {
+		v.t.Errorf("%s got (-) want (+):\n%s", receiver, diff)
+	}
+}
+
+func TestEachEndOfALinkFollowsItsOwnPolicy(t *testing.T) {
+	for name, c := range map[string]struct {
+		patterns                   []string
+		lateAtSource, lateAtTarget []string
+	}{
+		"both":   {[]string{"a", "b"}, []string{"stop", "go"}, []string{"stop", "go"}},
+		"source": {[]string{"a"}, []string{"stop", "go"}, nil},
+		"target": {[]string{"b"}, nil, []string{"stop", "go"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testValues(t, c.patterns, func(v *valueHub) {
+				v.link("a", "b", 0)
+				v.link("b", "c", 0)
+				v.Commit(fsm.Link{From: "b", Remote: &topics.Remote{Identity: topics.Identity{Name: "far"}}})
+				v.publish("a", "go", "stop", "go")
+				v.want("a/s", "go", "stop", "go")
+				v.want("b/s", "go", "stop", "go")
+				v.want("c/s")
+				v.want("b/far")
+
+				v.subscribe("a", "late")
+				v.subscribe("b", "late")
+				v.want("a/late", c.lateAtSource...)
+				v.want("b/late", c.lateAtTarget...)
+			})
+		})
+	}
+}
+
+func TestNewLinkAndTargetThatGainsThePolicyGetThePresentValues(t *testing.T) {
+	testValues(t, []string{"a", "b"}, func(v *valueHub) {
+		v.publish("a", "stop")
+		v.Topic("a").Publish(event("costly", map[string]string{"cost": "9"}), nil)
+		v.link("a", "b", 5)
+		v.link("a", "c", 5)
+		v.Commit(fsm.Link{From: "a", Cost: 5, Remote: &topics.Remote{Identity: topics.Identity{Name: "far"}}})
+		v.want("b/s", "stop")
+		v.want("a/far", "stop")
+		v.want("c/s")
+
+		v.holdValues("c")
+		v.want("c/s", "stop")
+		v.want("b/s", "stop")
+	})
+}
+
+func TestValueFromALinkOrAMessageCrossesNoOtherLink(t *testing.T) {
+	testValues(t, []string{"a"}, func(v *valueHub) {
+		v.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "far"}}})
+		v.Topic("a").Deliver(event("linked", nil), nil)
+		if err := v.DeliverMessage("a", event("message", nil)); err != nil {
+			t.Fatal(err)
+		}
+		v.subscribe("a", "late")
+		v.want("a/late", "linked", "message")
+		v.want("a/far")
+	})
+}
+
+func TestShortcutsToTheSinkFollowThePolicy(t *testing.T) {
+	testValues(t, nil, func(v *valueHub) {
+		v.create("bare")
+		for _, hasPolicy := range []bool{false, true} {
+			if hasPolicy {
+				v.holdValues("bare")
+			}
+			topic, sinkOnly := v.Lookup("bare")
+			if sinkOnly == hasPolicy || topic.DeliverToSink(nil, nil) == hasPolicy {
+				t.Errorf("with the policy %t, a shortcut is wrong", hasPolicy)
+			}
+		}
+	})
+}
+
+func TestBacklogFromBeforeThePolicyIsFollowedByTheValues(t *testing.T) {
+	testValues(t, nil, func(v *valueHub) {
+		v.opener.setFail("s", &Failure{Class: Unreachable, Err: errors.New("down")})
+		v.publish("a", "go", "go")
+		v.holdValues("a")
+		v.publish("a", "stop", "release", "stop")
+		v.opener.setFail("s", nil)
+		v.want("a/s", "go", "go", "release", "stop")
+
+		v.Topic("a").PublishTo(topics.Identity{Name: "s"}, event("private", nil), nil)
+		v.Commit(fsm.DropPolicy{Pattern: "a"})
+		v.publish("a", "go", "go")
+		v.want("a/s", "go", "go", "release", "stop", "private", "go", "go")
+		if problems := v.Problems(); len(problems) > 0 {
+			t.Error(problems)
+		}
+	})
+}
+
+func TestRefusedValueReachesNobodyAndIsReported(t *testing.T) {
+	testValues(t, []string{"a"}, func(v *valueHub) {
+		v.link("a", "b", 0)
+		large := event("large", map[string]string{"padding": string(make([]byte, 70_000))})
+		if err := v.Topic("a").PublishAndConfirm(t.Context(), large); !errors.Is(err, ErrNotKept) || !errors.Is(err, latest.ErrFull) {
+			t.Errorf("got %v, want %v", err, latest.ErrFull)
+		}
+		if err := v.Topic("a").PublishAndConfirm(t.Context(), event("ice_ping", nil)); err != nil {
+			t.Error(err)
+		}
+
+		v.publish("a", "stop")
+		v.want("a/s", "stop")
+		v.want("b/s", "stop")
+		if len(v.Problems()) != 1 {
+			t.Errorf("the problems are %q", v.Problems())
+		}
+	})
+}

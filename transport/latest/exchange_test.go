@@ -1,0 +1,253 @@
+package latest
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
+)
+
+// network runs exchanges in virtual time, and connects them by channels.
+type network struct {
+	t       *testing.T
+	cluster *fakecluster.Cluster
+	dirs    map[string]string
+
+	mu      sync.Mutex
+	running map[string]*runningNode
+	members []fsm.Server
+	view    *fsm.View
+	opened  int
+}
+
+type runningNode struct {
+	*Exchange
+	*testStore
+	ctx  context.Context
+	kill func()
+}
+
+func testNetwork(t *testing.T, test func(*network)) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{t: t, cluster: newCluster(t, "c", "a"), running: map[string]*runningNode{},
+			dirs: map[string]string{"n1": t.TempDir(), "n2": t.TempDir()}, members: []fsm.Server{{ID: "n1"}, {ID: "n2"}}}
+		test(n)
+	})
+}
+
+func (n *network) View() *fsm.View {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if v := n.cluster.View(); n.view == nil || n.view.Index != v.Index {
+		n.view = new(*v)
+		n.view.Servers = n.members
+	}
+	return n.view
+}
+
+// member is one node's access to the cluster. n1 leads.
+type member struct {
+	*network
+	id string
+}
+
+func (m member) ID() string                         { return m.id }
+func (m member) Changed() <-chan struct{}           { return m.cluster.Changed() }
+func (m member) LeaderID() string                   { return "n1" }
+func (m member) LeaderChanged() <-chan struct{}     { return nil }
+func (m member) Term() uint64                       { return 1 }
+func (m member) LastContact() (time.Duration, bool) { return 0, true }
+
+// start returns once the node would serve clients.
+func (n *network) start(id string) *runningNode {
+	store := NewStore(Config{View: n.View})
+	ctx, cancel := context.WithCancel(context.Background())
+	node := &runningNode{testStore: &testStore{Store: store, t: n.t, now: new(time.Duration)}, ctx: ctx}
+	node.Exchange = NewExchange(ExchangeConfig{Store: store, Cluster: member{n, id}, Open: n.open, Dir: n.dirs[id], Log: hclog.NewNullLogger()})
+	node.kill = func() {
+		cancel()
+		synctest.Wait()
+	}
+	n.t.Cleanup(node.kill)
+
+	n.mu.Lock()
+	n.running[id] = node
+	n.mu.Unlock()
+	go func() { _ = node.Run(ctx) }()
+	node.AwaitValues(ctx)
+	return node
+}
+
+func (n *runningNode) stop() {
+	time.Sleep(time.Second) // the other nodes connect
+	n.Stop(n.ctx)
+	n.kill()
+}
+
+func (n *network) open(_ context.Context, id string) (Stream, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	to := n.running[id]
+	if to == nil || to.ctx.Err() != nil {
+		return nil, errors.New("connection refused")
+	}
+
+	n.opened++
+	there, back := make(chan []byte, 4), make(chan []byte, 4)
+	ctx, abort := context.WithCancel(context.Background())
+	go func() { _ = to.Serve(to.ctx, pipe{ctx, abort, there, back}) }()
+	return pipe{ctx, abort, back, there}, nil
+}
+
+type pipe struct {
+	ctx     context.Context
+	abort   func()
+	in, out chan []byte
+}
+
+func (p pipe) Flush() error            { return nil }
+func (p pipe) Abort()                  { p.abort() }
+func (p pipe) OnStall(func(time.Time)) {}
+
+func (p pipe) ReadFrame() ([]byte, error) {
+	select {
+	case frame := <-p.in:
+		return frame, nil
+	case <-p.ctx.Done():
+		return nil, io.EOF
+	}
+}
+
+func (p pipe) WriteFrame(parts ...[]byte) error {
+	select {
+	case p.out <- slices.Concat(parts...):
+		return nil
+	case <-p.ctx.Done():
+		return io.ErrClosedPipe
+	}
+}
+
+func (n *network) wantFile(id string, want bool) {
+	n.t.Helper()
+	if _, err := os.Stat(filepath.Join(n.dirs[id], fileName)); (err == nil) != want {
+		n.t.Errorf("the file of %s: %v; want it to exist: %t", id, err, want)
+	}
+}
+
+func TestStartHasTheValuesOfARunningNodeAndChangesComeAtOnce(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n1 := n.start("n1")
+		n1.put("a", "k.go=1")
+		time.Sleep(time.Minute)
+		n2 := n.start("n2")
+		n2.wantValues("a", "k.go=1")
+
+		time.Sleep(100 * time.Millisecond)
+		n2.put("a", "k.go=2")
+		synctest.Wait()
+		n1.wantValues("a", "k.go=2")
+		if !n1.Sends() || n2.Sends() {
+			n.t.Error("not only the leader sends")
+		}
+	})
+}
+
+func TestOnlyTheLastNodeToStopWritesAFile(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n1, n2 := n.start("n1"), n.start("n2")
+		n1.put("a", "k.go=1", "l.go=2")
+		n1.stop()
+		n2.stop()
+		n.wantFile("n1", false)
+		n.wantFile("n2", true)
+
+		n1 = n.start("n1")
+		n1.put("a", "k.go=newer")
+		n2 = n.start("n2")
+		n.wantFile("n2", false)
+		time.Sleep(time.Second)
+		n1.wantValues("a", "k.go=newer l.go=2")
+		n2.wantValues("a", "l.go=2 k.go=newer")
+	})
+}
+
+func TestFileWaitsForAViewThatHasItsTopic(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		behind := n.cluster
+		n.cluster = newCluster(n.t, "c", "a", "new")
+		n1 := n.start("n1")
+		n1.put("a", "k.go=1")
+		n1.put("new", "k.go=2")
+		n1.stop()
+
+		n.cluster = behind
+		n1 = n.start("n1")
+		n1.wantValues("a", "k.go=1")
+		n1.put("a", "k.go=3")
+		n1.stop()
+
+		n1 = n.start("n1")
+		n.wantFile("n1", true)
+		commit(n.t, behind, fsm.CreateTopic{Name: "new"})
+		time.Sleep(time.Second)
+		n1.wantValues("a", "k.go=3")
+		n1.wantValues("new", "k.go=2")
+		n.wantFile("n1", false)
+	})
+}
+
+func TestFileOfAnotherClusterIsNotLoaded(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n1 := n.start("n1")
+		n1.put("a", "k.go=1")
+		n1.stop()
+
+		n.cluster, n.view = newCluster(n.t, "another", "a"), nil
+		n.start("n1").wantValues("a", "")
+	})
+}
+
+func TestClusterWithoutThePolicyHasNoStreams(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		commit(n.t, n.cluster, fsm.DropPolicy{Pattern: ">"})
+		n1, n2 := n.start("n1"), n.start("n2")
+		time.Sleep(time.Minute)
+		if n.opened != 0 {
+			n.t.Errorf("%d streams were opened", n.opened)
+		}
+
+		commit(n.t, n.cluster, setLatest("a"))
+		n2.put("a", "k.go=1")
+		time.Sleep(time.Second)
+		n1.wantValues("a", "k.go=1")
+	})
+}
+
+func TestFormerMemberIsReadUntilItsClientsHaveMoved(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n1, n2 := n.start("n1"), n.start("n2")
+		time.Sleep(time.Second)
+		n.mu.Lock()
+		n.members = n.members[:1]
+		n.mu.Unlock()
+		commit(n.t, n.cluster, fsm.Barrier{})
+
+		time.Sleep(departureTime - time.Second)
+		n2.put("a", "k.go=1")
+		time.Sleep(2 * time.Second)
+		n2.put("a", "k.go=2")
+		time.Sleep(time.Minute)
+		n1.wantValues("a", "k.go=1")
+	})
+}

@@ -1,0 +1,288 @@
+package latest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
+	"floe/topics/subject"
+	"floe/transport/ice/proto"
+)
+
+// startStores returns stores of one cluster with the topics a and b. The first has the greatest era.
+func startStores(t *testing.T, count int) (*fakecluster.Cluster, []*testStore) {
+	c, now := newCluster(t, "c", "a", "b"), new(time.Duration)
+	var stores []*testStore
+	for i := range count {
+		stores = append(stores, newTestStore(t, c.View, now, 100-i))
+	}
+	return c, stores
+}
+
+func startStore(t *testing.T) (*fakecluster.Cluster, *testStore) {
+	c, stores := startStores(t, 1)
+	return c, stores[0]
+}
+
+func TestTopicHoldsTheLastEventOfEachOperationAndKey(t *testing.T) {
+	_, s := startStore(t)
+	s.put("a", "k.go=1", "k.stop=2", "l.go=3", "k.go=4", ".kgo=5")
+	s.wantValues("a", "k.stop=2 l.go=3 k.go=4 .kgo=5")
+	s.wantValues("b", "")
+	s.wantSeen("k.go=1 k.stop=2 l.go=3 k.go=4 .kgo=5")
+	if got := s.Stats().Values; got != 4 {
+		t.Errorf("%d values are counted, want 4", got)
+	}
+}
+
+func TestValueGetsAnIDInPlaceOfThePublishers(t *testing.T) {
+	_, s := startStore(t)
+	first, _ := s.Put(s.id("a"), event("k.go=1"), nil)
+	second, _ := s.Put(s.id("a"), Value{Tail: first.Tail}, nil)
+
+	a, _ := proto.ParseTail(first.Tail)
+	b, _ := proto.ParseTail(second.Tail)
+	if b.Context.Len() != 2 || idOf(b.Context) == idOf(a.Context) || idOf(b.Context).stamp != second.stamp {
+		t.Errorf("the contexts are %q and %q", a.Context, b.Context)
+	}
+	if growth := len(first.Tail) - len(event("k.go=1").Tail); growth > IDOverhead {
+		t.Errorf("the id takes %d bytes, want at most %d", growth, IDOverhead)
+	}
+}
+
+func TestCallsThatCheckAProxyAreNoValues(t *testing.T) {
+	_, s := startStore(t)
+	for _, operation := range []string{"ice_ping", "ice_isA", "ice_id", "ice_ids"} {
+		if _, err := s.Put(s.id("a"), event("."+operation+"="), nil); !errors.Is(err, ErrNoValue) {
+			t.Errorf("%s: got %v, want %v", operation, err, ErrNoValue)
+		}
+	}
+	s.wantValues("a", "")
+}
+
+func TestEndOfThePolicyOrTheTopicClearsTheValuesOnAnAbsentNodeToo(t *testing.T) {
+	for name, ops := range map[string][]fsm.Op{
+		"policy": {fsm.DropPolicy{Pattern: ">"}, setLatest(">")},
+		"topic":  {fsm.DestroyTopic{Name: "a"}, fsm.CreateTopic{Name: "a"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, present := startStore(t)
+			before := c.View()
+			absent := newTestStore(t, func() *fsm.View { return before }, present.now, 1)
+			streams := connectAll(present, absent)
+			absent.put("a", "k.go=old")
+			carry(streams...)
+			present.wantValues("a", "k.go=old")
+
+			commit(t, c, ops...)
+			present.refresh()
+			carry(connect(absent, present))
+			present.wantValues("a", "")
+			if stats := present.Stats(); stats.Values != 0 || stats.Bytes != 0 || len(present.Matching(">")) != 0 {
+				t.Errorf("left over: %+v, %v", stats, present.Matching(">"))
+			}
+		})
+	}
+}
+
+func TestValuesStayWhileOnePolicyReplacesAnother(t *testing.T) {
+	c, s := startStore(t)
+	s.put("a", "k.go=1")
+	s.put("b", "k.go=2")
+	commit(t, c, setLatest("a"), fsm.DropPolicy{Pattern: ">"})
+	s.wantValues("a", "k.go=1")
+	s.wantValues("b", "")
+	if _, err := s.Put(s.id("b"), event("k.go=3"), nil); !errors.Is(err, ErrNoValue) {
+		t.Errorf("without the policy: got %v, want %v", err, ErrNoValue)
+	}
+}
+
+func TestNodeThatJoinsAnotherClusterDropsItsValuesAndStreams(t *testing.T) {
+	current, s := startStore(t)
+	s.put("a", "k.go=1")
+	o, _ := s.addOutlet()
+
+	other := *current.View()
+	other.ClusterID = "second"
+	s.config.View = func() *fsm.View { return &other }
+	s.wantValues("a", "")
+	if _, err := o.next(nil); !errors.Is(err, errEnded) {
+		t.Errorf("its stream: got %v, want %v", err, errEnded)
+	}
+}
+
+func TestFullMemoryRefusesOnlyTheGrowthOfLargeTopics(t *testing.T) {
+	_, s := startStore(t)
+	s.config.Limit = 200_000
+	large := strings.Repeat("x", 60_000)
+	s.put("a", "1.go="+large, "2.go="+large, "3.go="+large)
+
+	for _, text := range []string{"4.go=" + large, "1.go=" + large + large} {
+		if _, err := s.Put(s.id("a"), event(text), nil); !errors.Is(err, ErrFull) {
+			t.Errorf("got %v, want %v", err, ErrFull)
+		}
+	}
+	if got := len(textsOf(s.Values(s.id("a")))); got != 3*len("1.go= "+large)-1 {
+		t.Errorf("a refusal has changed the values: %d bytes", got)
+	}
+
+	s.put("b", "k.go=", "k.go="+large)
+	s.put("a", "1.go="+strings.ToUpper(large), "2.go=small")
+	if _, err := s.Put(s.id("b"), event("l.go="+large), nil); !errors.Is(err, ErrFull) {
+		t.Errorf("beyond 64 KiB: got %v, want %v", err, ErrFull)
+	}
+
+	problems := strings.Join(s.Findings().Problems(), "\n")
+	for _, want := range []string{`topic "b" has refused`, `largest topic is "a"`, "--queue-memory", "3 such refusals"} {
+		if !strings.Contains(problems, want) {
+			t.Errorf("the status lacks %q: %s", want, problems)
+		}
+	}
+	*s.now += refusalShown
+	if found, stats := s.Findings(), s.Stats(); len(found) != 0 || stats.Refused[Full] != 3 {
+		t.Errorf("later: %v, %+v", found, stats)
+	}
+}
+
+func TestEventThatWaitedInAFrozenNodeDoesNotWin(t *testing.T) {
+	for _, heardFirst := range []bool{false, true} {
+		_, stores := startStores(t, 2)
+		frozen, other := stores[0], stores[1]
+		streams := connectAll(frozen, other)
+		frozen.watchForPauses(true)
+
+		*frozen.now += 3 * time.Second
+		other.put("a", "k.stop=new")
+		if heardFirst {
+			carry(streams...)
+		}
+		if _, err := frozen.Put(frozen.id("a"), event("k.go=old"), nil); errors.Is(err, ErrOutdated) != heardFirst {
+			t.Errorf("having heard the other node is %t: got %v", heardFirst, err)
+		}
+		frozen.put("a", "own.go=1") // no other node has written this key
+		carry(streams...)
+		if got := textsOf(other.Values(other.id("a"))); !strings.HasSuffix(strings.TrimSuffix(got, " own.go=1"), "k.stop=new") {
+			t.Errorf("the other node has %s", got)
+		}
+
+		*frozen.now += afterPause / 2
+		frozen.watchForPauses(true)
+		*frozen.now += afterPause / 2
+		frozen.put("a", "k.go=current")
+	}
+}
+
+func TestIdleNodeWithoutThePolicyIsNotTakenForFrozen(t *testing.T) {
+	_, stores := startStores(t, 2)
+	streams := connectAll(stores...)
+	*stores[0].now += time.Hour
+	stores[1].put("a", "k.stop=1")
+	carry(streams...)
+	stores[0].put("a", "k.stop=2")
+	stores[0].wantValues("a", "k.stop=2")
+}
+
+func TestLateOperationIsFollowedByTheNewerOnesOfItsKey(t *testing.T) {
+	_, stores := startStores(t, 2)
+	streams := connectAll(stores...)
+	stores[0].put("a", "k.release=1")
+	stores[1].put("a", "k.stop=2", "other.stop=3")
+	carry(streams...)
+	stores[1].wantSeen("k.stop=2 other.stop=3 k.release=1 k.stop=2")
+}
+
+func TestLinkInTheClusterCopiesWhatWasPublishedAndPassesItsCost(t *testing.T) {
+	_, s := startStore(t)
+	s.put("a", "old.go=1")
+	s.put("b", "old.go=newer")
+	costly, linked := event("costly.go=2"), event("linked.go=3")
+	costly.Cost, linked.Linked = 6, true
+	for _, v := range []Value{costly, linked, event("k.go=4")} {
+		if _, err := s.Put(s.id("a"), v, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	s.seen = nil
+	s.CopyAll(s.id("a"), s.id("b"), 5)
+	s.CopyAll(s.id("a"), s.id("b"), 5)
+	s.wantSeen("k.go=4")
+	s.wantValues("b", "old.go=newer k.go=4")
+	if v := s.Values(s.id("b"))[1]; !v.Linked {
+		t.Error("the copy may cross another link")
+	}
+}
+
+func TestRepeatOfALinkReplacesNoNewerValueOfAnySite(t *testing.T) {
+	now := new(time.Duration)
+	site := func(id string, number int) *testStore {
+		return newTestStore(t, newCluster(t, id, "a").View, now, number)
+	}
+	hub, east, west := site("hub", 1), site("east", 2), site("west", 3)
+	forward := func(from *testStore) {
+		for _, v := range from.Values(from.id("a")) {
+			_, _ = hub.Put(hub.id("a"), Value{Tail: v.Tail, Linked: true}, nil)
+		}
+	}
+
+	east.put("a", "k.mode=east")
+	west.put("a", "k.mode=west")
+	forward(east)
+	forward(west)
+	forward(east)
+	hub.put("a", "k.mode=hub")
+	forward(west)
+	hub.wantSeen("k.mode=east k.mode=west k.mode=hub")
+
+	east.put("a", "k.mode=again")
+	forward(east)
+	hub.wantValues("a", "k.mode=again")
+}
+
+func TestMatchingFindsExactlyTheTopicsOfAPattern(t *testing.T) {
+	names := []string{"a", "a.b", "a.b.c", "a.c", "b.b", "a b", "*"}
+	c := newCluster(t, "c", append(names, "a.empty", "a.gone")...)
+	s := newTestStore(t, c.View, new(time.Duration), 1)
+	for _, name := range append(names, "a.gone") {
+		s.put(name, "k.go=1")
+	}
+	commit(t, c, fsm.DestroyTopic{Name: "a.gone"})
+
+	for _, pattern := range []string{">", "*", "a", "a.>", "a.*", "*.b", "*.b.>", "a%20b", "c", "a.b.c.d"} {
+		var got []string
+		for _, topic := range s.Matching(pattern) {
+			got = append(got, topic.Name)
+		}
+		want := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !subject.Matches(pattern, subject.Append(nil, name)) })
+		if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+			t.Errorf("%s: got %q, want %q", pattern, got, want)
+		}
+	}
+}
+
+func TestReplacedValuesLeaveNoMemory(t *testing.T) {
+	_, s := startStore(t)
+	for i := range 10_000 {
+		s.put("a", fmt.Sprintf("%d.go=1", i%10))
+	}
+	if inStore, inTopic := len(s.changes.list), len(s.topics[s.id("a")].changes.list); inStore > 21 || inTopic > 21 {
+		t.Errorf("the lists have %d and %d changes for 10 values", inStore, inTopic)
+	}
+}
+
+func BenchmarkPut(b *testing.B) {
+	s := NewStore(Config{View: newCluster(b, "c", "a").View})
+	id := s.config.View().Graph.ID("a")
+	var events []Value
+	for i := range 1000 {
+		events = append(events, event(fmt.Sprintf("%d.go=%0100d", i, i)))
+	}
+	for i := 0; b.Loop(); i++ {
+		_, _ = s.Put(id, events[i%len(events)], nil)
+	}
+}
