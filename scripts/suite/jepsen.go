@@ -97,7 +97,7 @@ func buildFloe() (string, error) {
 
 func createLab(o options) (*lab.Lab, error) {
 	c := lab.Config{Nodes: o.size(), NonVoters: o.nonVoters(), Binary: o.Binary, OtherBinary: o.OtherBinary,
-		OtherNodes: o.Nodes, NATS: o.Workload.has("nats") || o.Workload.has(durable), Flags: o.NodeFlags, TLS: o.TLS,
+		OtherNodes: o.Nodes, NATS: o.Workload.usesNATS(), Flags: o.NodeFlags, TLS: o.TLS,
 		FarNodes: len(o.farNames()), Disks: o.needs(nemesis.Disks), Clocks: o.needs(nemesis.Clocks),
 		FarBinary: userPath(o.FarBinary), Replicas: o.Workload.has(paths), NamedHost: o.Workload.has(paths)}
 	hasZombie := slices.ContainsFunc(o.schedule(), func(s schedule.Step) bool { return s.Kind == schedule.Zombie })
@@ -128,7 +128,7 @@ var numberedReportFile = regexp.MustCompile(`^([nw][0-9]+\.log|history-.*\.html)
 func isReportFile(name string) bool {
 	return numberedReportFile.MatchString(name) || slices.Contains([]string{historyFile, sentFile, gotFile, messageFile,
 		backlogFile, natsFile, relayFile, programFile, pathFile, linkSentFile, linkGotFile, durableFile, steeringFile,
-		runInfoFile, logFile, "report.html", "report.json"}, name)
+		latestFile, runInfoFile, logFile, "report.html", "report.json"}, name)
 }
 
 // emptyReport creates the report directory, deletes any earlier report in it and writes the run's scenario there.

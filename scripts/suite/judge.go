@@ -120,6 +120,11 @@ func judgeWorkloads(p *report.Page, f runInfo, ops []history.Op, notes []history
 			return err
 		}
 	}
+	if f.Workload.has(latest) {
+		if err := judgeLatest(p, f, dir); err != nil {
+			return err
+		}
+	}
 	if f.Workload.has(federation) {
 		if f.Faults, ops, err = judgeFederation(p, f, ops, dir); err != nil {
 			return err

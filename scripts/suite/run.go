@@ -34,6 +34,8 @@ type run struct {
 	messages *history.Log
 	// backlogLog, natsLog, relayLog, durableLog, programLog and pathLog hold the records of those workloads.
 	backlogLog, natsLog, relayLog, durableLog, programLog, pathLog *history.Log
+	// latestLog holds the records of the latest workload.
+	latestLog *history.Log
 	// steeringLog holds the events on the topics that change.
 	steeringLog *history.Log
 	// linkSent and linkGot are like sent and got, for the federation workload.
@@ -60,6 +62,7 @@ type run struct {
 	nats       *workload.NATS
 	relay      *workload.Relay
 	durable    *workload.Durable
+	latest     *workload.Latest
 	probe      *workload.Probe
 	federation *workload.Federation
 	paths      *workload.Paths
@@ -88,7 +91,7 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 	}{{&r.log, historyFile}, {&r.sent, sentFile}, {&r.got, gotFile}, {&r.messages, messageFile},
 		{&r.backlogLog, backlogFile}, {&r.natsLog, natsFile}, {&r.linkSent, linkSentFile}, {&r.linkGot, linkGotFile},
 		{&r.durableLog, durableFile}, {&r.programLog, programFile}, {&r.pathLog, pathFile}, {&r.steeringLog, steeringFile},
-		{&r.relayLog, relayFile}} {
+		{&r.relayLog, relayFile}, {&r.latestLog, latestFile}} {
 		log, err := history.Create(filepath.Join(o.Report, f.name), start)
 		if err != nil {
 			return nil, err
@@ -166,6 +169,9 @@ func (r *run) close() error {
 	if r.durable != nil {
 		r.durable.Close()
 	}
+	if r.latest != nil {
+		r.latest.Close()
+	}
 	if r.paths != nil {
 		r.paths.Close()
 	}
@@ -180,7 +186,7 @@ func (r *run) close() error {
 	}
 	return errors.Join(r.log.Close(), r.sent.Close(), r.got.Close(), r.messages.Close(), r.backlogLog.Close(),
 		r.natsLog.Close(), r.linkSent.Close(), r.linkGot.Close(), r.durableLog.Close(), r.programLog.Close(),
-		r.pathLog.Close(), r.steeringLog.Close(), r.relayLog.Close())
+		r.pathLog.Close(), r.steeringLog.Close(), r.relayLog.Close(), r.latestLog.Close())
 }
 
 // execute starts the cluster and runs the safety and liveness phases. An error means that the run is invalid and the

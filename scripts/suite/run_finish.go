@@ -47,6 +47,9 @@ func (r *run) finish(ctx context.Context) error {
 	if r.durable != nil {
 		r.durable.Finish(ctx)
 	}
+	if r.latest != nil {
+		r.finishLatest(ctx)
+	}
 	r.finishRecords(ctx)
 	routes := ""
 	for _, step := range []func(context.Context){

@@ -29,6 +29,7 @@ const (
 	relayFile    = "relay.jsonl"
 	steeringFile = "steering.jsonl"
 	durableFile  = "durable.jsonl"
+	latestFile   = "latest.jsonl"
 	programFile  = "procedures.jsonl"
 	pathFile     = "paths.jsonl"
 	linkSentFile = "links-published.jsonl"
@@ -76,6 +77,8 @@ type runInfo struct {
 	Expectations []check.Expectation `json:"expectations,omitempty"`
 	// ChangesEnded is set if the scenario has reached its line "quiet".
 	ChangesEnded bool `json:"changes_ended,omitempty"`
+	// LatestSettled is set if the latest workload has added its late subscribers.
+	LatestSettled bool `json:"latest_settled,omitempty"`
 	// Flaws lists the steps that could not run.
 	Flaws []check.Omission `json:"flaws,omitempty"`
 	// External is set if the user started the cluster. Such a run has no committed log and no notes about processes.

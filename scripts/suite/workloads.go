@@ -18,7 +18,7 @@ type workloads []string
 var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk", "backlogs", "nats"}
 
 // specialWorkloads lists the workloads that run only if they are named.
-var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures, paths, recordsWorkload, relay}
+var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures, paths, recordsWorkload, relay, latest}
 
 // scenarioWorkloads is the default for a scenario on a cluster that the suite starts.
 var scenarioWorkloads = workloads{"graph", "routes", "meids", "events", "nats"}
@@ -63,6 +63,9 @@ func (w workloads) has(name string) bool { return slices.Contains(w, name) }
 
 // messages reports whether the workloads need RMR applications.
 func (w workloads) messages() bool { return w.has("routes") || w.has("meids") }
+
+// usesNATS reports whether the workloads need the NATS listener.
+func (w workloads) usesNATS() bool { return w.has("nats") || w.has(durable) || w.has(latest) }
 
 // changes reports whether the workloads make changes that are checked for linearizability.
 func (w workloads) changes() bool {
@@ -123,6 +126,9 @@ func (r *run) createWorkloads() {
 	if chosen.has(durable) {
 		r.durable = r.newDurable()
 	}
+	if chosen.has(latest) {
+		r.latest = r.newLatest()
+	}
 	if chosen.has("members") {
 		n := r.lab.Nodes[r.options.size()]
 		r.members = &workload.Members{Log: r.log, Nodes: r.nodes, Seed: seed, Holds: make(chan chan struct{}),
@@ -158,6 +164,11 @@ func (r *run) setUp(ctx context.Context) error {
 			return err
 		}
 		r.runInfo.DurableSubscribers = r.durable.Subscribers()
+	}
+	if r.latest != nil {
+		if err := r.latest.Setup(ctx); err != nil {
+			return err
+		}
 	}
 	if r.backlogs != nil {
 		if err := r.backlogs.Setup(); err != nil {
@@ -261,6 +272,9 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 	}
 	if r.durable != nil {
 		all.Go(func() { r.durable.Run(ctx) })
+	}
+	if r.latest != nil {
+		all.Go(func() { r.latest.Run(ctx) })
 	}
 	if r.graph != nil && r.lab != nil {
 		all.Go(func() { workload.Watch(ctx, r.log, r.nodes) })

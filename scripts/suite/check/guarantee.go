@@ -62,6 +62,8 @@ const (
 	GroupGoesOn        ID = "group-goes-on"
 	PipelineNoLoss     ID = "pipeline-no-loss"
 	ReceiptRefusals    ID = "receipt-refusals"
+	LatestEndsOnLast   ID = "latest-ends-on-last"
+	LatestGoesForward  ID = "latest-goes-forward"
 	LinksPath          ID = "links-path"
 	LinksOnce          ID = "links-once"
 	LinksOrdered       ID = "links-ordered"
@@ -225,6 +227,10 @@ var Guarantees = []Guarantee{
 		"What a worker publishes before it acknowledges an event arrives, unless a disk is lost"},
 	{ReceiptRefusals, Delivery, "--workload durable, and a full or failing disk",
 		`An event whose publisher got "no responders" instead of a receipt reaches nobody`},
+	{LatestEndsOnLast, Delivery, "--workload latest",
+		"Once faults end, every subscriber of a latest-value topic ends on the last value of each operation and key, unless a crash lost it"},
+	{LatestGoesForward, Delivery, "--workload latest",
+		"A NATS or HTTP subscriber never goes back to an older value on one connection"},
 	{LinksPath, Delivery, "--workload federation",
 		"Events reach another cluster unchanged, over one link, and only if its cost allows that"},
 	{LinksOnce, Delivery, "--workload federation",

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/ice"
@@ -30,20 +29,12 @@ const durableOperation = "message"
 
 var durableProtocols = map[string]func(Node) (*durableConn, error){
 	"ice": func(n Node) (*durableConn, error) {
-		conn, err := n.dialIce()
+		conn, publisher, err := n.dialPublisher(durableTopic)
 		if err != nil {
-			return nil, err
-		}
-		object, err := conn.TopicProxy(durableTopic, Patience)
-		if err == nil {
-			object, err = conn.Publisher(object.Identity, Patience)
-		}
-		if err != nil {
-			conn.Close()
 			return nil, err
 		}
 		return &durableConn{publish: func(text string) error {
-			_, err := conn.Call(ice.Request{Identity: object.Identity, Operation: durableOperation, Encaps: ice.Text(text)}, Patience)
+			_, err := conn.Call(ice.Request{Identity: publisher, Operation: durableOperation, Encaps: ice.Text(text)}, Patience)
 			return err
 		}, close: conn.Close}, nil
 	},
@@ -66,13 +57,8 @@ var durableProtocols = map[string]func(Node) (*durableConn, error){
 
 // dialForReceipts returns a publisher that calls js.Publish. The library sends a refused event three times.
 func dialForReceipts(n Node) (*durableConn, error) {
-	conn, err := n.dialNATS(nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // the call fails too
+	conn, js, err := n.dialJetStream()
 	if err != nil {
-		return nil, err
-	}
-	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(Patience))
-	if err != nil {
-		conn.Close()
 		return nil, err
 	}
 	publish := func(text string) error {

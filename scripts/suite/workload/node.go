@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"floe/scripts/suite/ice"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
+	"floe/transport/ice/proto"
 )
 
 // Node holds what clients need to reach a node.
@@ -103,9 +105,42 @@ func (n Node) dialIce() (*ice.Conn, error) {
 	return conn, err
 }
 
+// dialPublisher returns an Ice connection and the publisher object of a topic.
+func (n Node) dialPublisher(topic string) (*ice.Conn, proto.Identity, error) {
+	conn, err := n.dialIce()
+	if err != nil {
+		return nil, proto.Identity{}, err
+	}
+
+	object, err := conn.TopicProxy(n.Prefix+topic, Patience)
+	if err == nil {
+		object, err = conn.Publisher(object.Identity, Patience)
+	}
+	if err != nil {
+		conn.Close()
+		return nil, proto.Identity{}, err
+	}
+	return conn, object.Identity, nil
+}
+
 // dialNATS connects to this node only, without reconnecting.
 func (n Node) dialNATS(options ...nats.Option) (*nats.Conn, error) {
 	return nats.Connect(n.NATS, slices.Concat(options, n.natsOptions(), []nats.Option{nats.NoReconnect()})...)
+}
+
+// dialJetStream is dialNATS for a publisher that waits for receipts.
+func (n Node) dialJetStream() (*nats.Conn, jetstream.JetStream, error) {
+	conn, err := n.dialNATS(nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // the call fails too
+	if err != nil {
+		return nil, nil, err
+	}
+
+	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(Patience))
+	if err != nil {
+		conn.Close()
+		return nil, nil, err
+	}
+	return conn, js, nil
 }
 
 // natsOptions make a client use only the addresses that it is given, and TLS if the node requires that.
