@@ -26,7 +26,7 @@ func (r *router) excludes(s *subscription) bool {
 	if r.audience == onlyGroups {
 		return s.group == ""
 	}
-	isEcho := s.client != nil && s.client.NoEcho && s.client.router.burst == r.burst
+	isEcho := s.client != nil && s.client.router.burst == r.burst && s.client.NoEcho
 	return s.client == nil || s.group != "" || isEcho
 }
 
