@@ -32,6 +32,8 @@ type clock struct {
 	// Until resumed, stamps get the time frozenAt.
 	frozenAt int64
 	resumed  time.Duration
+	// hasResumed is set at the end of a pause, until the store has noticed that.
+	hasResumed bool
 }
 
 // now returns the era's time.
@@ -42,6 +44,7 @@ func (c *clock) now() int64 {
 			c.frozenAt = int64(c.read) + c.offset
 		}
 		c.resumed = elapsed + afterPause
+		c.hasResumed = true
 	}
 
 	c.read = elapsed

@@ -116,14 +116,6 @@ func (e *Exchange) Run(ctx context.Context) error {
 	return nil
 }
 
-// watchForPauses must be called at least each checkEvery while on is set.
-func (s *Store) watchForPauses(on bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.clock.now()
-	s.clock.watching = on
-}
-
 func (e *Exchange) followLeader() {
 	c := e.config.Cluster
 	next := following

@@ -54,6 +54,17 @@ func (n *modelNode) String() string { return n.name }
 
 func (n *modelNode) runs() bool { return n.store != nil && n.site.model.now >= n.frozenUntil }
 
+// reads reports whether a publish would not wait.
+func (n *modelNode) reads() bool {
+	if !n.runs() {
+		return false
+	}
+
+	n.store.lock()
+	defer n.store.unlock()
+	return n.store.catchingUp() == 0
+}
+
 func newSite(m *model, name string, nodes int) *site {
 	s := &site{
 		model: m, name: name, cluster: newCluster(m.t, name, "state"), cuts: map[[2]*modelNode]bool{},
@@ -113,7 +124,7 @@ func (n *modelNode) start() {
 func (n *modelNode) send(text string) {
 	switch {
 	case n.store == nil || n.stopBy != 0:
-	case n.runs() && len(n.unread) == 0:
+	case n.reads() && len(n.unread) == 0:
 		n.accept(text)
 	default:
 		n.unread = append(n.unread, text)
@@ -186,7 +197,7 @@ func (n *modelNode) hasHeardAll() bool {
 }
 
 func (n *modelNode) beginStop() {
-	if n.runs() && n.stopBy == 0 {
+	if n.runs() && n.stopBy == 0 && len(n.unread) == 0 {
 		n.site.model.log("%s stops", n)
 		n.stopBy = n.site.model.now + 5*time.Second
 		n.store.beginStop()
@@ -222,7 +233,7 @@ func (s *site) tick() {
 	m := s.model
 	s.elect()
 	for _, n := range s.nodes {
-		for n.runs() && len(n.unread) > 0 { // before it hears the other nodes
+		for n.reads() && len(n.unread) > 0 {
 			n.accept(n.unread[0])
 			n.unread = n.unread[1:]
 		}

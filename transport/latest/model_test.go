@@ -233,7 +233,7 @@ func (n *modelNode) accept(text string) {
 	v, err := n.store.Put(s.topic, event(text), nil)
 	s.model.log("%s accepts %s: %v", n, text, err)
 
-	mayBeOld := s.model.now < n.resumed+afterPause+modelTick
+	mayBeOld := s.model.now < n.resumed+catchUpTime+afterPause+2*modelTick
 	if err != nil && !(mayBeOld && errors.Is(err, ErrOutdated)) {
 		s.model.fail("%s refuses %s: %v", n, text, err)
 	}

@@ -31,15 +31,20 @@ var ErrNoValue = errors.New("the event is no new value")
 const smallTopic = 64 << 10
 
 // Put makes an event the value of its operation and key, and returns that value. It does not keep ev.Tail, which must be well-formed.
-// via is passed to the watcher.
+// via is passed to the watcher. It waits only just after the node was frozen, for at most a second.
 func (s *Store) Put(id topics.ID, ev Value, via any) (Value, error) {
 	parts, err := proto.ParseTail(ev.Tail)
 	if err != nil {
 		return Value{}, fmt.Errorf("parse the event: %w", err)
 	}
 
-	s.beginChange()
+	if ev.Linked {
+		s.beginChange()
+	} else {
+		s.beginPublish()
+	}
 	defer s.endChange(via)
+
 	t := s.open(id)
 	if t == nil || isObjectOperation(parts.Operation) {
 		return Value{}, ErrNoValue
@@ -89,23 +94,13 @@ func (s *slot) isRepeat(id valueID) bool {
 	return s.arrivals.covers(id.stamp)
 }
 
-// isOutdated reports whether the key of s.name has a newer value than a new stamp, which happens only after a pause. slot may be nil.
-func (s *Store) isOutdated(t *topic, slot *slot, at stamp) bool {
-	if slot != nil {
-		return s.clock.compare(slot.key.newest.value.stamp, at) > 0
-	}
-	k := t.keys[keyOfName(string(s.name))]
-	return k != nil && s.clock.compare(k.newest.value.stamp, at) > 0
-}
-
 // checkRoom returns a refusal unless v, whose name is s.name, may replace the value of slot. slot may be nil.
 func (s *Store) checkRoom(t *topic, slot *slot, v Value) error {
 	growth := sizeOf(len(s.name), len(v.Tail)) - slot.size()
 	if growth <= 0 || s.stats.Bytes <= s.config.Limit-growth || t.bytes+growth <= smallTopic {
 		return nil
 	}
-	return s.refuse(t.Name, Full, fmt.Errorf("%w: they use %s, and the limit is %s, a quarter of --queue-memory",
-		ErrFull, humanize.IBytes(uint64(s.stats.Bytes)), humanize.IBytes(uint64(s.config.Limit))))
+	return s.refuse(t.Name, Full, fmt.Errorf("%w: the limit is %s, a quarter of --queue-memory", ErrFull, humanize.IBytes(uint64(s.config.Limit))))
 }
 
 // keepOrderOfSource follows a value from another cluster. The values of its key that are newer there, but have arrived before it,

@@ -100,6 +100,6 @@ func (s *Store) largestTopic() string {
 	if largest.bytes == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; the largest topic is %.200q, with %s (values: %d)",
+	return fmt.Sprintf("; the largest topic is now %.200q, with %s (values: %d)",
 		largest.Name, humanize.IBytes(uint64(largest.bytes)), len(largest.slots))
 }

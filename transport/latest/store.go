@@ -63,6 +63,8 @@ type Store struct {
 	stats     Stats
 	refusals  [causes]series
 
+	catchUpBy time.Duration // see catchingUp; 0 unless publishers wait
+
 	role  role
 	takes uint64
 

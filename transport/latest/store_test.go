@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"floe/fsm"
@@ -138,7 +139,7 @@ func TestFullMemoryRefusesOnlyTheGrowthOfLargeTopics(t *testing.T) {
 	}
 
 	problems := strings.Join(s.Findings().Problems(), "\n")
-	for _, want := range []string{`topic "b" has refused`, `largest topic is "a"`, "--queue-memory", "3 such refusals"} {
+	for _, want := range []string{`topic "b" has refused`, `largest topic is now "a"`, "--queue-memory", "3 such refusals"} {
 		if !strings.Contains(problems, want) {
 			t.Errorf("the status lacks %q: %s", want, problems)
 		}
@@ -149,32 +150,51 @@ func TestFullMemoryRefusesOnlyTheGrowthOfLargeTopics(t *testing.T) {
 	}
 }
 
-func TestEventThatWaitedInAFrozenNodeDoesNotWin(t *testing.T) {
-	for _, heardFirst := range []bool{false, true} {
+func TestFrozenNodeHearsTheOthersAndThenRefusesOnlyTheKeysThatTheyHaveWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, stores := startStores(t, 2)
 		frozen, other := stores[0], stores[1]
 		streams := connectAll(frozen, other)
 		frozen.watchForPauses(true)
-
 		*frozen.now += 3 * time.Second
 		other.put("a", "k.stop=new")
-		if heardFirst {
-			carry(streams...)
-		}
-		if _, err := frozen.Put(frozen.id("a"), event("k.go=old"), nil); errors.Is(err, ErrOutdated) != heardFirst {
-			t.Errorf("having heard the other node is %t: got %v", heardFirst, err)
-		}
-		frozen.put("a", "own.go=1") // no other node has written this key
+
+		refusal := make(chan error)
+		go func() {
+			_, err := frozen.Put(frozen.id("a"), event("k.go=old"), nil)
+			refusal <- err
+		}()
+		synctest.Wait()
 		carry(streams...)
-		if got := textsOf(other.Values(other.id("a"))); !strings.HasSuffix(strings.TrimSuffix(got, " own.go=1"), "k.stop=new") {
-			t.Errorf("the other node has %s", got)
+		if err := <-refusal; !errors.Is(err, ErrOutdated) {
+			t.Errorf("got %v, want %v", err, ErrOutdated)
 		}
+		frozen.put("a", "own.go=1")
 
 		*frozen.now += afterPause / 2
 		frozen.watchForPauses(true)
 		*frozen.now += afterPause / 2
 		frozen.put("a", "k.go=current")
+		frozen.wantValues("a", "k.stop=new own.go=1 k.go=current")
+	})
+}
+
+func TestOldEventOfAFrozenNodeThatHearsNobodyDoesNotWin(t *testing.T) {
+	_, stores := startStores(t, 2)
+	frozen, other := stores[0], stores[1]
+	streams := connectAll(frozen, other)
+	frozen.watchForPauses(true)
+	*frozen.now += 3 * time.Second
+	other.put("a", "k.mode=new")
+
+	for range catchUpTime/checkEvery + 1 {
+		frozen.watchForPauses(true)
+		*frozen.now += checkEvery
 	}
+	frozen.put("a", "k.mode=old")
+	carry(streams...)
+	frozen.wantValues("a", "k.mode=new")
+	other.wantValues("a", "k.mode=new")
 }
 
 func TestIdleNodeWithoutThePolicyIsNotTakenForFrozen(t *testing.T) {
