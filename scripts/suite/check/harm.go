@@ -124,6 +124,7 @@ var reportingPeriods = map[string]time.Duration{
 	brokenStreamText:                  lossShown,
 	"manifest could not be used":      lossShown,
 	"returned with an empty":          lossShown,
+	"and keeps its former value":      lossShown,
 	"are set aside in":                365 * 24 * time.Hour, // until an operator deletes the files
 	"publish was refused":             time.Minute,
 	"publishes were refused":          time.Minute,
