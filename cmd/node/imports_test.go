@@ -48,7 +48,7 @@ var allowed = map[string]string{
 	"transport/rmr/probe":    state + "cluster/wake cluster/presence transport/resolve transport/rmr/internal/...",
 	"transport/rmr/proto":    "",
 	"transport/routeload":    state,
-	"transport/slice":        "fsm topics/subject transport/ice/proto transport/textfile",
+	"transport/slice":        "fsm topics/subject transport/ice/proto transport/textfile transport/internal/fastbase64",
 	"transport/socket":       "transport/internal/...",
 	"transport/standing":     "cluster/wake",
 	"transport/trace":        "cluster/wake",

@@ -3,12 +3,12 @@ package delivery
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/latest"
 )
@@ -22,7 +22,7 @@ type valueHub struct {
 }
 
 func testValues(t *testing.T, patterns []string, test func(*valueHub)) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		v := &valueHub{fakeGroup: newGroup(), t: t, opener: newOpener()}
 		for _, topic := range []string{"a", "b", "c"} {
 			v.create(topic)

@@ -9,13 +9,13 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
 	"floe/scripts/floetest/fakecluster"
+	"floe/scripts/floetest/virtual"
 )
 
 // network runs exchanges in virtual time, and connects them by channels.
@@ -39,7 +39,7 @@ type runningNode struct {
 }
 
 func testNetwork(t *testing.T, test func(*network)) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		n := &network{t: t, cluster: newCluster(t, "c", "a"), running: map[string]*runningNode{},
 			dirs: map[string]string{"n1": t.TempDir(), "n2": t.TempDir()}, members: []fsm.Server{{ID: "n1"}, {ID: "n2"}}}
 		test(n)
@@ -77,7 +77,7 @@ func (n *network) start(id string) *runningNode {
 	node.Exchange = NewExchange(ExchangeConfig{Store: store, Cluster: member{n, id}, Open: n.open, Dir: n.dirs[id], Log: hclog.NewNullLogger()})
 	node.kill = func() {
 		cancel()
-		synctest.Wait()
+		virtual.Wait()
 	}
 	n.t.Cleanup(node.kill)
 
@@ -155,7 +155,7 @@ func TestStartHasTheValuesOfARunningNodeAndChangesComeAtOnce(t *testing.T) {
 
 		time.Sleep(100 * time.Millisecond)
 		n2.put("a", "k.go=2")
-		synctest.Wait()
+		virtual.Wait()
 		n1.wantValues("a", "k.go=2")
 		if !n1.Sends() || n2.Sends() {
 			n.t.Error("not only the leader sends")

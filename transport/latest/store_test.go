@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/fakecluster"
+	"floe/scripts/floetest/virtual"
 	"floe/topics/subject"
 	"floe/transport/ice/proto"
 )
@@ -151,7 +151,7 @@ func TestFullMemoryRefusesOnlyTheGrowthOfLargeTopics(t *testing.T) {
 }
 
 func TestFrozenNodeHearsTheOthersAndThenRefusesOnlyTheKeysThatTheyHaveWritten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		_, stores := startStores(t, 2)
 		frozen, other := stores[0], stores[1]
 		streams := connectAll(frozen, other)
@@ -164,7 +164,7 @@ func TestFrozenNodeHearsTheOthersAndThenRefusesOnlyTheKeysThatTheyHaveWritten(t 
 			_, err := frozen.Put(frozen.id("a"), event("k.go=old"), nil)
 			refusal <- err
 		}()
-		synctest.Wait()
+		virtual.Wait()
 		carry(streams...)
 		if err := <-refusal; !errors.Is(err, ErrOutdated) {
 			t.Errorf("got %v, want %v", err, ErrOutdated)

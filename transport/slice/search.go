@@ -13,7 +13,7 @@ var systemDirs = []string{"/usr/share/ice/slice", "/usr/share/slice", "/usr/loca
 // search finds the file that an #include names.
 //
 // A load has several trees and no include path for each. Another tree's copy beside the right one looks just like the right
-// one beside a stale copy, so no order of search suits both. Where copies differ, the user has to choose.
+// one beside a stale copy, so no order of search suits both. If copies differ and each tree may mean its own, the user has to choose.
 type search struct {
 	named   []string // the directories that a user has named
 	tops    []string // those, and the directories of the named files
@@ -93,10 +93,34 @@ func (s *search) gather(name, dir string) []candidate {
 	}
 
 	slices.SortStableFunc(found, func(a, b candidate) int { return a.distance - b.distance })
-	if hasOneNearest(found) && slices.ContainsFunc(s.named, func(named string) bool { return pathBetween(named, found[0].dir) == "." }) {
+	return s.narrow(found)
+}
+
+// narrow returns the one of the sorted candidates that is meant, or all if that is not clear.
+func (s *search) narrow(found []candidate) []candidate {
+	offered := slices.DeleteFunc(slices.Clone(found), func(c candidate) bool {
+		return !slices.ContainsFunc(s.named, func(named string) bool { return pathBetween(named, c.dir) == "." })
+	})
+
+	switch {
+	case hasOneNearest(found) && (len(offered) == 0 || offered[0] == found[0]):
 		return found[:1]
+	case len(offered) == 1 && !s.isIncludedInItsTree(offered[0]): // it is there for other trees, as on an include path
+		return offered
 	}
 	return found
+}
+
+// isIncludedInItsTree reports whether a file below the candidate's directory includes one of its name.
+func (s *search) isIncludedInItsTree(c candidate) bool {
+	hasItsName := func(included string) bool { return filepath.Base(included) == filepath.Base(c.path) }
+	return slices.ContainsFunc(s.files, func(file string) bool {
+		if !filepath.IsLocal(pathBetween(c.dir, file)) {
+			return false
+		}
+		text, _ := readText(file) // the load reports any error
+		return slices.ContainsFunc(includesOf(text), hasItsName)
+	})
 }
 
 // firstIn returns the file of a name in the first directory that has one, or nil.

@@ -34,9 +34,9 @@ func TestTreeGetsItsOwnCopyOrIsRefused(t *testing.T) {
 	}{
 		{"arm/common/State.ice", "base/common/State.ice", "common/State.ice", map[string]string{
 			"arm base": own, ".": own, "base/api/Base.ice": own, "arm base/api base": own,
-			"arm/Arm.ice base/api/Base.ice": refused, "arm base/api": refused}},
+			"arm/Arm.ice base/api/Base.ice": own, "arm base/api": refused}},
 		{"arm/common/State.ice", "base/common/State.ice", "State.ice", map[string]string{
-			"arm base": refused, ".": refused, "arm base base/common": own}},
+			"arm base": own, ".": own, "arm base base/common": own}},
 		{"arm/State.ice", "base/inc/State.ice", "State.ice", map[string]string{
 			"arm base base/inc": own, "base": own,
 			"arm base": `base/api/Base.ice:1: the included file "State.ice" may be base/inc/State.ice or arm/State.ice, ` +
@@ -44,13 +44,14 @@ func TestTreeGetsItsOwnCopyOrIsRefused(t *testing.T) {
 				`otherwise write #include "../inc/State.ice" or "../../arm/State.ice", or move a stale copy away`}},
 		{"arm/State.ice", "base/inc/State.ice", "../inc/State.ice", map[string]string{"arm base": own}},
 		{"arm/common/State.ice", "base/include/common/State.ice", "common/State.ice", map[string]string{
-			"arm base": "add base/include to the paths", ".": refused, "base": own, "arm base base/include": own}},
+			"arm base": "add base/include to the paths", ".": own, "base": own, "arm base base/include": own}},
 		{"arm/inc/State.ice", "base/inc/State.ice", "State.ice", map[string]string{"arm/inc base/api base/inc": own}},
-		{"State.ice", "base/inc/State.ice", "State.ice", map[string]string{"State.ice base": refused, "State.ice base base/inc": own}},
+		{"State.ice", "base/inc/State.ice", "State.ice", map[string]string{"State.ice base": own, "State.ice base base/inc": own}},
 	} {
 		t.Run(c.base, func(t *testing.T) {
 			writeFiles(t, map[string]string{
-				c.arm: "enum State { Idle, Running, Fault }", c.base: "enum State { Idle, Fault, Running }", "arm/Arm.ice": "",
+				c.arm: "enum State { Idle, Running, Fault }", c.base: "enum State { Idle, Fault, Running }",
+				"arm/Arm.ice":       "#include \"../" + c.arm + "\"",
 				"base/api/Base.ice": "#include <" + c.included + ">\ninterface I { void f(State s); }",
 			})
 			expectLoads(t, c.wants)
@@ -64,7 +65,7 @@ func TestNearerStaleCopyDoesNotWin(t *testing.T) {
 		"app/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
 	})
 	expectLoads(t, map[string]string{
-		"sdk app": "may be app/old/S.ice or sdk/S.ice", "sdk app/Main.ice app/old/S.ice": "which differ",
+		"sdk app": "f(s=current)", "sdk app/Main.ice app/old/S.ice": "f(s=current)",
 		"sdk other app/Main.ice": "includes; write #include", "sdk app/Main.ice": "f(s=current)", "app": "f(s=below)",
 	})
 }
@@ -75,7 +76,7 @@ func TestCopiesAreAlikeOnlyWithTheirIncludes(t *testing.T) {
 		writeFiles(t, map[string]string{
 			"sdk/Types.ice": types, "sdk/S.ice": "#include \"Types.ice\"\nenum S { a, current }",
 			"app/old/Types.ice": types, "app/old/S.ice": "#include \"Types.ice\"\nenum S { a, " + stale + " }",
-			"app/Main.ice": "#include <Types.ice>\ninterface I { void f(S s); }",
+			"sdk/Own.ice": "#include <Types.ice>", "app/Main.ice": "#include <Types.ice>\ninterface I { void f(S s); }",
 		})
 		expectLoads(t, map[string]string{"sdk app": want})
 	}

@@ -125,6 +125,7 @@ func TestSmallCacheServesTheSecondSubscriber(t *testing.T) {
 func TestEachLoadTakesEffectAtTheNextEvent(t *testing.T) {
 	n := newNode()
 	s := n.Session()
+	cached, _ := structs(500, 1)
 	large, _ := structs(50_000, 1)
 	if got := convert(&s, "t", "set", encapsulate(1)); got != `operation "set": `+ErrNoDefinitions.Error() {
 		t.Errorf("without definitions: got %s", got)
@@ -135,8 +136,10 @@ func TestEachLoadTakesEffectAtTheNextEvent(t *testing.T) {
 		if got := convert(&s, "t", "set", encapsulate(1)); got != `{"`+name+`":1}` {
 			t.Errorf("%s: got %s", name, got)
 		}
-		if got := convert(&s, "t", "many", large); !strings.HasPrefix(got, `{"`+name+`":[`) {
-			t.Errorf("%s: got %.40s", name, got)
+		for _, event := range [][]byte{cached, large} {
+			if got := convert(&s, "t", "many", event); !strings.HasPrefix(got, `{"`+name+`":[`) {
+				t.Errorf("%s, %d bytes: got %.40s", name, len(event), got)
+			}
 		}
 	}
 
