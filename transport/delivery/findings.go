@@ -15,6 +15,7 @@ func (h *Hub) Findings() finding.List {
 		h.spoolProblems(),
 		h.recentLosses(),
 		h.Values().Findings(),
+		h.stuckValueProblems(),
 		stuckProblems(ailments),
 		h.failedProblems(),
 		finding.Of(finding.DeliveryStuck, h.copyProblems()...),

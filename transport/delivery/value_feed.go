@@ -1,15 +1,17 @@
 package delivery
 
 import (
+	"fmt"
 	"time"
 
+	"floe/cluster/finding"
 	"floe/transport/delivery/internal/backlog"
 	"floe/transport/latest"
 )
 
 // A receiver of a topic with the policy --latest takes values from the store only when it can send them, and they are in flight
 // at once. They never wait in its queue, so no limit, spool or hand-over applies to them. Values and queued events are never in
-// flight together. The unexported methods of this file need r.mu, except wakeForValues, setCost and notePrivate.
+// flight together. The unexported methods of this file need r.mu, except wakeForValues, setCost, notePrivate and the hub's.
 
 // valueFeed is what a receiver has while its topic has the policy.
 type valueFeed struct {
@@ -18,6 +20,8 @@ type valueFeed struct {
 	private int
 	// sentBacklog is set if other queued events were sent. They are from before the policy, and may have followed newer values.
 	sentBacklog bool
+	// unanswered is when values last came back without a reply.
+	unanswered time.Time
 }
 
 // CarriesValues reports whether the receiver gets the latest values of its topic. Its sender must then request a reply for each
@@ -112,6 +116,7 @@ func (r *Receiver) takeValues(dst []*Event, maxEvents, maxBytes int) []*Event {
 func (r *Receiver) returnValues(count int) {
 	if r.feed != nil {
 		r.feed.Unanswered()
+		r.feed.unanswered = time.Now()
 	}
 	r.queue.finish(min(count, r.queue.inFlight), false)
 }
@@ -146,4 +151,24 @@ func (r *Receiver) noteFinished(count int) {
 // sendsValues reports whether values are in flight to a receiver that works, or are about to be.
 func (r *Receiver) sendsValues() bool {
 	return r.sending() && (r.queue.holdsValues || r.lacksValues())
+}
+
+// stuckValueProblems reports the subscribers that accept a connection, but have long answered no value. One of the values may
+// make them close it. An absent subscriber misses nothing, and a link that is down has its own report.
+func (h *Hub) stuckValueProblems() (found finding.List) {
+	if len(h.cluster.View().LatestPeriods) == 0 {
+		return nil
+	}
+
+	for _, r := range h.receivers() {
+		r.mu.Lock()
+		failsLong := r.failures.failing() && time.Since(r.failures.down) >= heldUpAfter
+		if failsLong && !r.link && r.feed != nil && time.Since(r.feed.unanswered) < heldUpAfter {
+			found = append(found, finding.Finding{Code: finding.DeliveryStuck, Topic: r.name, Text: fmt.Sprintf(
+				"subscriber %q of topic %q keeps failing on a latest value, and gets no other (%v); "+
+					"if one exceeds its Ice.MessageSizeMax, raise that or publish a smaller value", r.label(), r.name, r.failures.last.failure.Err)})
+		}
+		r.mu.Unlock()
+	}
+	return found.Shorten("subscribers keep failing on a latest value")
 }

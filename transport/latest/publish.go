@@ -87,6 +87,10 @@ func (s *Store) nextID() valueID { return valueID{s.clock.next(), s.checksum} }
 // isRepeat reports whether a value from another cluster brings nothing new. Only that cluster can order two of its eras, so between
 // those the later arrival holds.
 func (s *slot) isRepeat(id valueID) bool {
+	if s.value.mayBeBacklog() || s.key.newest.value.mayBeBacklog() {
+		return false
+	}
+
 	held := s.value.source
 	if held.cluster == id.cluster && held != (valueID{}) {
 		return held.era == id.era && held.compareInEra(id.stamp) >= 0

@@ -306,3 +306,15 @@ func BenchmarkPut(b *testing.B) {
 		_, _ = s.Put(id, events[i%len(events)], nil)
 	}
 }
+
+func TestRepeatOfALinkReplacesItsLateBacklog(t *testing.T) {
+	now := new(time.Duration)
+	source, target := newTestStore(t, newCluster(t, "near", "a").View, now, 1), newTestStore(t, newCluster(t, "far", "a").View, now, 2)
+	source.put("a", "k.mode=new", "k.stop=new", "l.stop=new")
+
+	backlog := []Value{event("k.mode=old"), event("k.stop=old"), event("l.go=old")}
+	for _, v := range slices.Concat(source.seen, backlog, source.seen) {
+		_, _ = target.Put(target.id("a"), Value{Tail: v.Tail, Linked: true}, nil)
+	}
+	target.wantValues("a", "l.go=old k.mode=new k.stop=new l.stop=new")
+}

@@ -35,6 +35,10 @@ type Value struct {
 // crosses reports whether a link with that cost carries the value.
 func (v *Value) crosses(cost int32) bool { return !v.Linked && topics.Passes(cost, v.Cost) }
 
+// mayBeBacklog reports whether a link has brought the value as an ordinary event. Its source may have queued that before it got the
+// policy, and then repeats its newer values.
+func (v *Value) mayBeBacklog() bool { return v.Linked && v.source == valueID{} }
+
 // stamp orders the values of a cluster; see [clock.compare].
 type stamp struct {
 	era    era

@@ -100,7 +100,7 @@ func TestConditionsAreEvaluatedAsInC(t *testing.T) {
 		"if 1 < 1": false, "if 1 <= 1": true, "if 1 > 1": false, "if 1 >= 1": true, "if 3 > 2 > 1": false,
 		"if N == 2L": true, "if N != 2": false, "if !N == 1": false, "if GONE": false, "ifdef N": true, "ifdef GONE": false,
 		"if 1 + N * 3 == 7": true, "if 1 << 2 + 1 == 8": true, "if (1 | 2 == 2) == 1": true, "if -7 / 2 == -3": true, "if ~0 == -1": true,
-		"if 1 ? 0 : 1": false, "if 5 - 2 - 3": false, "if 7 % 4 ^ 3": false, "if 8 >> 2 & 1": false,
+		"if 1 ? 0 : 1": false, "if 5 - 2 - 3": false, "if 7 % 4 ^ 3": false, "if 3 > 2": true, "if 2 <= 1": false, "if 1 != 2": true, "if 8 >> 2 & 1": false,
 	} {
 		_, err := parse("#define N (2)\n#define GONE 1\n#undef GONE\n#" + condition + "\n#error true\n#else\n#error false\n#endif")
 		expectError(t, err, fmt.Sprint("#error ", want))

@@ -98,3 +98,17 @@ func TestIdleLinkStaysConnectedAndRepeatsItsValuesOnANewConnection(t *testing.T)
 		wantEqual(t, len(f.Problems()), 0)
 	})
 }
+
+func TestSubscriberThatKeepsCrashingOnAValueIsReportedUnlikeAnAbsentOne(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, f := newServer(t, failOn("large", crash)), holdingValues(t, delivery.Config{})
+		f.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()), retry("-1"))
+		f.publish("large", "stop")
+		time.Sleep(time.Minute)
+		wantEqual(t, len(f.Problems()), 1)
+
+		s.stop()
+		time.Sleep(time.Minute)
+		wantEqual(t, len(f.Problems()), 0)
+	})
+}
