@@ -59,7 +59,7 @@ func answersRequests(p fsm.Policy) bool { return p.Receipts || p.Latest }
 // latestWarnings describes the result of [Transition.Cleared].
 func (t Transition) latestWarnings(cleared []string) (all []string) {
 	if len(cleared) > 0 {
-		all = append(all, "this clears "+ValuesOf(cleared)+"; no undo brings them back")
+		all = append(all, "this clears "+ValuesOf(cleared)+"; a slow subscriber or a link that is down never gets them, and no undo brings them back")
 	}
 	if names := t.unanswered(cleared); len(names) > 0 {
 		all = append(all, "this ends --latest for "+quotedList(names)+"; a publisher that waits for a receipt, as a NATS request "+
