@@ -148,8 +148,11 @@ func (f *Feed) follow() bool {
 
 	if t != f.topic || f.round != s.role.round || t.repeats[f.id.serial] {
 		delete(t.repeats, f.id.serial)
-		f.topic, f.round = t, s.role.round
-		f.sent, f.answered, f.began = 0, 0, t.changes.end
+		f.topic = t
+		f.round = s.role.round
+		f.sent = 0
+		f.answered = 0
+		f.began = t.changes.end
 	}
 	return true
 }

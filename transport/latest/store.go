@@ -142,9 +142,11 @@ func (s *Store) endChange(via any) {
 
 	const keptNews = 4096
 	clear(s.news)
-	s.news, s.runs = s.news[:0], s.runs[:0]
+	s.news = s.news[:0]
+	s.runs = s.runs[:0]
 	if cap(s.news) > keptNews {
-		s.news, s.runs = nil, nil
+		s.news = nil
+		s.runs = nil
 	}
 }
 

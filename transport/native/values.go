@@ -70,7 +70,10 @@ func (n *Native) PushValues(t latest.Topic, values []latest.Value, b *delivery.B
 func (n *Native) routeValues(t latest.Topic, values []latest.Value, b *delivery.Burst, sole *subscription) {
 	r := eventRouters.Get().(*eventRouter)
 	r.subject = subject.Append(r.subject[:0], t.Name)
-	r.native, r.topic, r.burst, r.wait = n, t.ID, b, false
+	r.native = n
+	r.topic = t.ID
+	r.burst = b
+	r.wait = false
 	r.audience = onlyPlain
 	r.sole = sole
 
