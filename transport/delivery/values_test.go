@@ -167,3 +167,36 @@ func TestRefusedValueReachesNobodyAndIsReported(t *testing.T) {
 		}
 	})
 }
+
+func TestLinksCarryEachValueOnceAndOnlyIfItsCostPasses(t *testing.T) {
+	testValues(t, []string{"a", "b"}, func(v *valueHub) {
+		v.link("a", "b", 5)
+		v.link("a", "c", 5)
+		v.Commit(fsm.Link{From: "a", Cost: 5, Remote: &topics.Remote{Identity: topics.Identity{Name: "far"}}})
+		v.unsubscribe("a", "s")
+		v.want("a/far")
+
+		v.Topic("a").Publish(event("costly", map[string]string{"cost": "9"}), nil)
+		v.publish("a", "stop")
+		for _, receiver := range []string{"b/s", "c/s", "a/far"} {
+			v.want(receiver, "stop")
+		}
+	})
+}
+
+// limitOf1000 is a sender that takes no events, and has a size limit.
+type limitOf1000 struct{ noSender }
+
+func (limitOf1000) MaxTail() int { return 1000 }
+
+func TestValueThatWouldNotFitInAMessageWithItsIDIsRefused(t *testing.T) {
+	testValues(t, []string{"a"}, func(v *valueHub) {
+		v.Topic("a").current().own[0].sender = limitOf1000{}
+		for size, want := range map[int]error{900: nil, 970: latest.ErrTooLarge} {
+			err := v.Topic("a").PublishAndConfirm(t.Context(), event("e", map[string]string{"p": string(make([]byte, size))}))
+			if !errors.Is(err, want) {
+				t.Errorf("%d bytes: got %v, want %v", size, err, want)
+			}
+		}
+	})
+}

@@ -23,6 +23,7 @@ type network struct {
 	t       *testing.T
 	cluster *fakecluster.Cluster
 	dirs    map[string]string
+	leader  string
 
 	mu      sync.Mutex
 	running map[string]*runningNode
@@ -40,7 +41,7 @@ type runningNode struct {
 
 func testNetwork(t *testing.T, test func(*network)) {
 	virtual.Test(t, func(t *testing.T) {
-		n := &network{t: t, cluster: newCluster(t, "c", "a"), running: map[string]*runningNode{},
+		n := &network{t: t, leader: "n1", cluster: newCluster(t, "c", "a"), running: map[string]*runningNode{},
 			dirs: map[string]string{"n1": t.TempDir(), "n2": t.TempDir()}, members: []fsm.Server{{ID: "n1"}, {ID: "n2"}}}
 		test(n)
 	})
@@ -56,7 +57,7 @@ func (n *network) View() *fsm.View {
 	return n.view
 }
 
-// member is one node's access to the cluster. n1 leads.
+// member is one node's access to the cluster.
 type member struct {
 	*network
 	id string
@@ -64,7 +65,7 @@ type member struct {
 
 func (m member) ID() string                         { return m.id }
 func (m member) Changed() <-chan struct{}           { return m.cluster.Changed() }
-func (m member) LeaderID() string                   { return "n1" }
+func (m member) LeaderID() string                   { return m.leader }
 func (m member) LeaderChanged() <-chan struct{}     { return nil }
 func (m member) Term() uint64                       { return 1 }
 func (m member) LastContact() (time.Duration, bool) { return 0, true }
@@ -249,5 +250,33 @@ func TestFormerMemberIsReadUntilItsClientsHaveMoved(t *testing.T) {
 		n2.put("a", "k.go=2")
 		time.Sleep(time.Minute)
 		n1.wantValues("a", "k.go=1")
+	})
+}
+
+func TestNodeWithoutALeaderSends(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n.leader = ""
+		n2 := n.start("n2")
+		virtual.Wait()
+		if !n2.Sends() {
+			n.t.Error("it waits for a leader")
+		}
+	})
+}
+
+func TestClocksOfIdleNodesStayTogether(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n1, n2 := n.start("n1"), n.start("n2")
+		time.Sleep(time.Minute)
+		n1.lock()
+		n1.clock.offset += int64(time.Hour) // as after years of drift
+		n1.unlock()
+		time.Sleep(2 * beatEvery)
+
+		n2.lock()
+		defer n2.unlock()
+		if now := time.Duration(n2.clock.now()); now < time.Hour {
+			n.t.Errorf("the other clock is at %v", now)
+		}
 	})
 }

@@ -318,3 +318,20 @@ func TestRepeatOfALinkReplacesItsLateBacklog(t *testing.T) {
 	}
 	target.wantValues("a", "l.go=old k.mode=new k.stop=new l.stop=new")
 }
+
+func TestSubjectLeadsToATopicThatWasCreatedAgain(t *testing.T) {
+	c, s := startStore(t)
+	s.put("a", "k.go=old")
+	commit(t, c, fsm.DestroyTopic{Name: "a"}, fsm.CreateTopic{Name: "a"})
+	s.put("a", "k.go=new")
+	s.refresh()
+	if got, want := s.Matching("a"), []Topic{{s.id("a"), "a"}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+
+	commit(t, c, fsm.DestroyTopic{Name: "a"})
+	s.refresh()
+	if len(s.subjects.children) != 0 || len(s.Findings()) != 0 {
+		t.Errorf("left over: %v, %v", s.subjects.children, s.Findings())
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -195,4 +196,17 @@ func FuzzFrames(f *testing.F) {
 			t.Errorf("it has %d values, and counts %d", got, want)
 		}
 	})
+}
+
+func TestCopyOfAValueHasAllItsFields(t *testing.T) {
+	_, stores := startStores(t, 2)
+	streams := connectAll(stores...)
+	far := newTestStore(t, newCluster(t, "far", "a").View, stores[0].now, 7)
+	far.put("a", "k.go=1")
+
+	sent, err := stores[0].Put(stores[0].id("a"), Value{Tail: far.seen[0].Tail, Cost: 3, Foreign: true, Linked: true}, nil)
+	carry(streams...)
+	if err != nil || !reflect.DeepEqual(stores[1].seen, []Value{sent}) {
+		t.Errorf("got %+v, want %+v: %v", stores[1].seen, sent, err)
+	}
 }
