@@ -144,9 +144,14 @@ func footprintRows() []row {
 	}
 }
 
-// prepareIce installs Ice and builds the C++ client.
+// buildIcePeer installs Ice and builds the C++ client.
+func (b *bench) buildIcePeer(ctx context.Context) error {
+	return errors.Join(b.runTool(ctx, "scripts/install-deps", "ice"), b.runTool(ctx, "scripts/peers/build"))
+}
+
+// prepareIce makes IceStorm the peer.
 func (b *bench) prepareIce(ctx context.Context) error {
-	err := errors.Join(b.runTool(ctx, "scripts/install-deps", "ice"), b.runTool(ctx, "scripts/peers/build"))
+	err := b.buildIcePeer(ctx)
 	b.sides = [2]system{iceStorm(), iceStorm()}
 	b.eventSides = b.sides
 	b.peer = "IceStorm " + stormVersion()

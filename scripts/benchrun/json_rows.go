@@ -31,7 +31,7 @@ func (b *bench) prepareJSON(ctx context.Context) error {
 	}
 	b.sides[1].name, b.peer = bridgePeer, "floe, a C++ bridge and "+b.peer
 
-	if err := b.runTool(ctx, filepath.Join("scripts", "install-deps"), "ice"); err != nil {
+	if err := b.buildIcePeer(ctx); err != nil {
 		return err
 	}
 	return b.runTool(ctx, "make", "-s", "-C", filepath.Join("scripts", "peers"), "out/weatherpeer")
