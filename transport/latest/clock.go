@@ -51,10 +51,13 @@ func (c *clock) now() int64 {
 	return max(int64(elapsed)+c.offset, c.last)
 }
 
+// datesBack reports whether the last reading was just after a pause.
+func (c *clock) datesBack() bool { return c.read < c.resumed }
+
 // next returns a stamp for an event that is read now. After a pause that is the earliest time at which it can have arrived.
 func (c *clock) next() stamp {
 	at := c.now()
-	if c.read < c.resumed {
+	if c.datesBack() {
 		at = c.frozenAt
 	}
 

@@ -71,6 +71,9 @@ func (s *Store) watchForPauses(on bool) {
 
 // isOutdated reports whether the key of s.name has a newer value than a new stamp, which happens only after a pause. slot may be nil.
 func (s *Store) isOutdated(t *topic, slot *slot, at stamp) bool {
+	if !s.clock.datesBack() {
+		return false
+	}
 	if slot != nil {
 		return s.clock.compare(slot.key.newest.value.stamp, at) > 0
 	}

@@ -28,7 +28,7 @@ func FuzzCall(f *testing.F) {
 		operation, encaps := call.Event()
 
 		failed := call.AppendJSONHeader(nil, errors.New("two\r\nlines"))
-		if fields, _ := parseHeader(failed); fields[HeaderError] != "two%0D%0Alines" || !bytes.HasSuffix(failed, []byte("\n\r\n")) {
+		if fields, _ := firstValues(nil, failed); fieldValue(fields, HeaderError) != "two%0D%0Alines" || !bytes.HasSuffix(failed, []byte("\n\r\n")) {
 			t.Fatalf("the header of a failure is %q", failed)
 		}
 		if !utf8.Valid(header) || len(header) > 0 && header[len(header)-1] != '\n' {
@@ -45,7 +45,7 @@ func FuzzCall(f *testing.F) {
 		// The subscriber publishes what it has got.
 		delivered := Msg{Data: call.AppendJSONHeader(nil, nil)}
 		delivered.Header = len(delivered.Data)
-		if fields, _ := parseHeader(delivered.Data); fields[headerOperation] != string(operation) || fields[headerEncapsulation] != "" {
+		if fields, _ := firstValues(nil, delivered.Data); fieldValue(fields, headerOperation) != string(operation) || fieldValue(fields, headerEncapsulation) != "" {
 			t.Fatalf("the header is %q", delivered.Data)
 		}
 		var again Msg

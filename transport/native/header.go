@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -50,30 +51,35 @@ type eventHead struct {
 	encapsulated bool // the block declares that the payload is an encapsulation
 }
 
+// field is one header of a block.
+type field struct{ name, value string }
+
+func byName(a, b field) int { return strings.Compare(a.name, b.name) }
+
 // read replaces the head by that of a block, which may be empty. See [converter.eventFor] for t.
 func (h *eventHead) read(t *delivery.Topic, block []byte) {
-	var fields map[string]string
-	var repeats bool
-	if len(block) > 0 {
-		fields, repeats = parseHeader(block)
-	}
+	fields, repeats := firstValues(make([]field, 0, 8), block)
 	if repeats && t != nil && t.MayReachWorkers() {
 		if further := furtherValues(block); further != "" {
-			fields[keyRepeated] = further
+			fields = slices.DeleteFunc(fields, func(f field) bool { return f.name == keyRepeated })
+			fields = append(fields, field{keyRepeated, further})
+			slices.SortFunc(fields, byName)
 		}
 	}
 
-	operation, mode := cmp.Or(fields[headerOperation], DefaultOperation), proto.ModeNormal
-	if text := fields[headerMode]; text == "1" || text == "2" {
+	operation, mode := cmp.Or(fieldValue(fields, headerOperation), DefaultOperation), proto.ModeNormal
+	if text := fieldValue(fields, headerMode); text == "1" || text == "2" {
 		mode = text[0] - '0'
 	}
-	h.encapsulated = fields[headerEncapsulation] == "true"
-	h.cost, h.hasCost = fields["cost"]
+	h.encapsulated = fieldValue(fields, headerEncapsulation) == "true"
+	h.cost = fieldValue(fields, "cost")
+	h.hasCost = slices.ContainsFunc(fields, func(f field) bool { return f.name == "cost" })
 
-	delete(fields, headerOperation)
-	delete(fields, headerMode)
-	delete(fields, headerEncapsulation)
-	h.encoded = proto.AppendTail(h.encoded[:0], operation, mode, proto.NewContext(fields), nil)
+	fields = slices.DeleteFunc(fields, func(f field) bool { return reserved(f.name) })
+	h.encoded = proto.AppendSize(append(proto.AppendString(h.encoded[:0], operation), mode), len(fields))
+	for _, f := range fields {
+		h.encoded = proto.AppendString(proto.AppendString(h.encoded, f.name), f.value)
+	}
 
 	h.block = append(h.block[:0], block...)
 	h.reusable = !repeats // what becomes of further values depends on the topic
@@ -112,17 +118,26 @@ func isEncapsulation(b []byte) bool {
 	return d.Err() == nil && d.Left() == 0
 }
 
-// parseHeader returns the first value of each header, and whether any has more.
-func parseHeader(block []byte) (map[string]string, bool) {
-	fields, repeats := map[string]string{}, false
+// firstValues appends the first value of each header to an empty list, sorted by name as in a context. It reports whether any
+// header has more.
+func firstValues(fields []field, block []byte) (_ []field, repeats bool) {
 	for name, value := range headersOf(block) {
-		if _, repeated := fields[name]; repeated {
-			repeats = true
-		} else {
-			fields[name] = value
+		fields = append(fields, field{name, value})
+	}
+
+	slices.SortStableFunc(fields, byName)
+	distinct := slices.CompactFunc(fields, func(a, b field) bool { return a.name == b.name })
+	return distinct, len(distinct) < len(fields)
+}
+
+// fieldValue returns the value of a header, or "".
+func fieldValue(fields []field, name string) string {
+	for _, f := range fields {
+		if f.name == name {
+			return f.value
 		}
 	}
-	return fields, repeats
+	return ""
 }
 
 // headersOf yields the names and values of a header block. It replaces invalid UTF-8, which Ice does not allow.
