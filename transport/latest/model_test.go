@@ -41,7 +41,12 @@ var (
 )
 
 func TestEverySubscriberEndsOnTheLastValueOnceFaultsEnd(t *testing.T) {
-	for seed := range *modelSeeds {
+	seeds := *modelSeeds
+	if testing.Short() {
+		seeds /= 10
+	}
+
+	for seed := range seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			m := &model{t: t, random: rand.New(rand.NewPCG(uint64(seed), 0))}
 			m.near, m.far = newSite(m, "near", 3), newSite(m, "far", 2)

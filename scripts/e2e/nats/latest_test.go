@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -84,4 +85,56 @@ func TestLinkRefillsATargetThatGainsThePolicyOrHasLostItsValues(t *testing.T) {
 	late := connectNATS(t, far).sub("state")
 	connectNATS(t, near).pub("state", "last", "floe.key=other")
 	late.expect("stop", "last")
+}
+
+// awaitText reads a subscription up to a message with that text.
+func awaitText(s natsSub, text string) {
+	for string(s.next().Data) != text {
+	}
+}
+
+func TestLinkBacklogFromBeforeThePolicyDoesNotOutlastANewerValue(t *testing.T) {
+	t.Parallel()
+	near, far := harness.StartThreeNodes(t, withNATS), floetest.StartNode(t, "far", withNATS)
+	leader, follower := near.WaitLeader(), near.Followers()[0]
+	far.Must("create", "state")
+	far.Must("policy", "set", "state", "--latest")
+	leader.Must("create", "state")
+	leader.Must("clusters", "add", "far", far.Peer())
+	leader.Must("link", "state", "far/state")
+
+	far.Stop()
+	publisher := connectNATS(t, follower)
+	publisher.pub("state", "go")
+	publisher.Close()
+	follower.Stop()
+
+	leader.Must("policy", "set", "state", "--latest")
+	connectNATS(t, leader).pub("state", "stop")
+	far.Start()
+	far.WaitReady()
+	subscriber := connectNATS(t, far).sub("state")
+	subscriber.expect("stop")
+
+	near.Restart()
+	awaitText(subscriber, "go")
+	subscriber.expect("stop")
+}
+
+func TestSubscriberThatChangesNodesGetsTheValueThatItHasMissed(t *testing.T) {
+	t.Parallel()
+	c := harness.StartThreeNodes(t, withNATS)
+	lost, other := c.Followers()[0], c.Followers()[1]
+	other.Must("create", "state")
+	other.Must("policy", "set", "state", "--latest")
+	waitNATSMesh(t, c.Nodes)
+
+	subscriber, publisher := connectNATS(t, lost).sub("state"), connectNATS(t, other)
+	publisher.pub("state", "go")
+	subscriber.expect("go")
+
+	lost.Signal(syscall.SIGSTOP)
+	publisher.pub("state", "stop")
+	lost.Kill()
+	subscriber.expect("stop")
 }
