@@ -4,7 +4,7 @@
 import { call, Refused } from './api.js';
 import { el, fill, plain } from './dom.js';
 import { outcome } from './plan.js';
-import { errorText, sleep } from './view.js';
+import { errorText, reveal, sleep } from './view.js';
 
 /**
  * @typedef {object} Change
@@ -58,6 +58,7 @@ export async function send(page, box, change) {
   queue = queue.then(() => perform(page, report, change));
   const succeeded = await queue;
   if (!box.contains(report)) box.append(report); // the box was cleared meanwhile
+  if (report.hasChildNodes()) reveal(report);
   setTimeout(() => {
     if (latest !== mine) return;
     latest = undefined;

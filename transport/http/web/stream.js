@@ -39,18 +39,26 @@ export async function readLines(path, query, signal, onLine) {
       for (const text of lines) {
         if (signal.aborted) return;
         const line = JSON.parse(text);
+        if (line.error?.kind === 'not_ready') throw ended('this node stopped serving it');
         if (line.error) throw new Refused(statusOf(line.error.kind), line.error.kind, line.error.message);
         onLine(line, text.length);
       }
     }
   } catch (error) {
-    if (!signal.aborted) throw error instanceof Refused ? error : new Refused(0, 'unreachable', String(error));
+    if (!signal.aborted) throw error instanceof Refused ? error : ended('this node did not respond');
   } finally {
     clearTimeout(watchdog);
     signal.removeEventListener('abort', close);
     close();
   }
 }
+
+/**
+ * Returns the error of a stream that its node has ended or lost. It tells of the past, because it stays in sight after
+ * the node is back.
+ * @param {string} cause
+ */
+const ended = (cause) => new Refused(503, 'not_ready', `the stream ended at ${new Date().toTimeString().slice(0, 8)}, because ${cause}.`);
 
 /**
  * Returns the HTTP status that an error in a stream would have had in a response, as far as Refused tells them apart.

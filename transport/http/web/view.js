@@ -47,6 +47,12 @@ export function patch(parent, ...children) {
 }
 
 /**
+ * Scrolls a result into sight, by no more than that needs.
+ * @param {Element} result
+ */
+export const reveal = (result) => result.scrollIntoView({ block: 'nearest' });
+
+/**
  * Returns a sentence that describes an error to the user.
  * @param {unknown} error
  */
