@@ -71,7 +71,7 @@ func TestHistoryListsAndFiltersChanges(t *testing.T) {
 	want := []string{
 		"2 create: create A", "3 create: create B", `4 create: create "C D"`, "5 link: link A to B with cost 5", "6 link: cost of A to B from 5 to 3",
 		"7 link: link A to rmr:7/1 with cost 0", "8 routes: 1 route changed: 100/-1, 1 MEID changed: m1 now at o:1",
-		"9 destroy: unlink A from B, cost 3, unlink A from rmr:7/1, cost 0, destroy A",
+		"9 destroy: destroy A, unlink A from B, cost 3, unlink A from rmr:7/1, cost 0",
 	}
 	if diff := cmp.Diff(got, want); diff != "" || all.Index != 10 {
 		t.Errorf("index %d, changes (-got +want):\n%s", all.Index, diff)

@@ -50,10 +50,7 @@ func addRequestedRoutes(c *fsm.Change, o fsm.ChangeRoutes) {
 
 // changeText summarizes a change in one line.
 func changeText(owners *pastOwners, c *fsm.Change, graph []api.Change) string {
-	i := slices.IndexFunc(graph, func(g api.Change) bool { return g.Op == "destroy" })
-	if c.Kind == fsm.KindDestroyTopic && i >= api.ShownSteps {
-		graph = slices.Concat(graph[i:], graph[:i]) // list the destroy first, so that truncation keeps it
-	}
+	graph = destroysBeforeUnlinks(graph)
 	var parts []string
 	for _, g := range graph[:min(len(graph), api.ShownSteps)] {
 		parts = append(parts, stepText(g))
@@ -76,6 +73,24 @@ func changeText(owners *pastOwners, c *fsm.Change, graph []api.Change) string {
 		return lead + ": " + text
 	}
 	return cmp.Or(lead, text, "change "+op)
+}
+
+// destroysBeforeUnlinks moves the destroys ahead of the unlinks that they cause, so that a shortened text names them.
+func destroysBeforeUnlinks(graph []api.Change) []api.Change {
+	first := slices.IndexFunc(graph, func(g api.Change) bool { return g.Op == "unlink" })
+	if first < 0 {
+		return graph
+	}
+
+	var destroys, others []api.Change
+	for _, g := range graph[first:] {
+		if g.Op == "destroy" {
+			destroys = append(destroys, g)
+		} else {
+			others = append(others, g)
+		}
+	}
+	return slices.Concat(graph[:first], destroys, others)
 }
 
 // sliceParts describes a change of the Slice definitions, which may be nil.

@@ -60,7 +60,7 @@ var callLine = regexp.MustCompile(`audit: call: from="(http [^"]*)" call="([^"]*
 // available over both Ice and HTTP have a pattern for each.
 var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindCreateTopic:     {`http.*: create A$`, `ice.*: create I$`},
-	fsm.KindDestroyTopic:    {`http.*: unlink D from E, cost 7, destroy E$`, `ice.*: destroy I$`},
+	fsm.KindDestroyTopic:    {`http.*: destroy E, unlink D from E, cost 7$`, `ice.*: destroy I$`},
 	fsm.KindLink:            {`http.*: cost of A to B from 3 to 4$`, `ice.*: link I to J with cost 2$`},
 	fsm.KindUnlink:          {`http.*: unlink A from B, cost 4$`, `ice.*: unlink I from J, cost 2$`},
 	fsm.KindSubscribe:       {`ice.*: subscribe cat/nobody to A$`},

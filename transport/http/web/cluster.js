@@ -1,9 +1,9 @@
 // Apps and the history of changes.
 
 import { look } from './api.js';
-import { offer } from './revert.js';
+import { graphLines, offer } from './revert.js';
 import { byID, called, dateAndTime, el, fill, lasting, plain, table, whole, write } from './dom.js';
-import { fold } from './view.js';
+import { matcher } from './view.js';
 
 // apps shows the programs that asked for a route table.
 export async function apps(page) {
@@ -36,63 +36,77 @@ const relayed = ({ all, except }) => {
   return except.length ? 'Messages of types ' + except.join(', ') + ' go through floe.' : 'Applications send messages directly to each other.';
 };
 
-const mostLines = 20; // of a change that are shown
+const shownSteps = 3; // the steps that a change's text names; see api.ShownSteps
+const mostLines = 20; // a change with more records is folded
 
 const pageSize = 200; // changes
+const wholeHistory = 10000; // fsm.MaxChanges
 
-// wanted selects the changes to list, by topic and before. It is replaced to list others.
+// wanted selects the changes to list, by search and before. It is replaced to list others.
 let wanted = {};
-let denied; // the selection that the node denied, which is not requested again
+const expanded = new Set(); // the indexes of the changes that are shown in full
 
 // historySearch has the search of the history work.
 export function historySearch(page) {
   const form = byID('history-search'), { topic } = form.elements;
   const search = () => {
-    wanted = topic.value ? { topic: topic.value } : {};
+    wanted = { search: topic.value.trim() };
     page.now();
   };
   form.addEventListener('submit', (e) => { e.preventDefault(); search(); });
   topic.addEventListener('input', () => { if (!topic.value) search(); });
 }
 
+// readChanges returns a page of changes, the number of older ones, and the number of items that it read. A search reads
+// the whole history, which alone has the names of destroyed topics.
+async function readChanges({ search, before }) {
+  const query = search ? { before, limit: wholeHistory, all: true } : { before, limit: pageSize };
+  const { changes: all, older = 0 } = (await look('/v1/history', query)).data;
+  const items = all.reduce((n, c) => n + 1 + c.topics.length + c.graph.length + c.removed.length + c.added.length, 0);
+  if (!search) return { changes: all, older, items };
+
+  const matches = matcher(search);
+  const lacksTopics = (c) => c.cut && !c.removed.length && !c.added.length;
+  const found = all.filter((c) => lacksTopics(c) || c.topics.some((name) => matches(`${name} ${plain(name)}`)));
+  return { changes: found.slice(-pageSize), older: Math.max(0, found.length - pageSize), items };
+}
+
 // history shows who changed what, the newest on top. It returns the number of items that it read.
 export async function history(page) {
   const query = wanted;
-  if (query === denied) return 0;
-  const { changes = [], older = 0, refusal } = await look('/v1/history', { ...query, limit: pageSize }).then(({ data }) => data, (e) => {
-    if (e.status !== 403 || !query.topic) throw e;
-    denied = query;
-    return { refusal: e.words };
-  });
+  const { changes, older, items } = await readChanges(query);
   if (query !== wanted) return 0;
-  const meant = query.topic && !changes.length && likelyName(query.topic, page.topics.model.names);
-  if (meant && meant !== query.topic) {
-    wanted = { topic: meant };
-    return history(page);
-  }
 
   const button = (key, label, onclick) => el('button', { type: 'button', class: 'small', 'data-key': key, onclick }, label);
   const turn = (label, before) => button(label, label, () => { wanted = { ...query, before }; page.now(); });
   const rows = [...changes].reverse().map((c) => [String(c.index), c.time ? dateAndTime(c.time) : '', c.from ? called(c.from) : c.by_node ? 'a node' : '',
     el('div', {}, what(c), page.editing ? button('undo ' + c.index, 'Undo this and all later changes …', () => offer(c.index - 1)) : null)]);
   const count = whole(rows.length) + (older ? `, and ${whole(older)} older` : '');
-  const none = refusal ?? (query.topic ? 'No change is about a topic of exactly that name.' : 'No changes yet.');
+  const none = query.search ? 'No change is about a topic with such a name.' : 'No changes yet.';
   write(byID('history-count'), count);
   show('history-list', [query, changes, older, page.editing],
     el('p', { class: 'actions' }, query.before ? turn('Newest') : null, older ? turn('Older', changes[0].index) : null),
     rows.length ? table('Changes', ['Index', 'Time', 'Author', 'Change'], rows) : el('p', {}, none));
-  return changes.reduce((n, c) => n + 1 + c.topics.length + c.graph.length + c.removed.length + c.added.length, 0);
+  return items;
 }
 
-// likelyName returns the topic that a search means, apart from case, accents and outer spaces.
-function likelyName(search, names) {
-  if (names.has(search)) return search;
-  const trimmed = search.trim(), folded = fold(trimmed);
-  return names.has(trimmed) ? trimmed : [...names].find((name) => fold(name) === folded) ?? trimmed;
-}
-
+// what describes a change. If its text or its records are shortened, it expands to all of them.
 function what(c) {
-  const lines = [...c.removed.map((r) => ['del', '− ' + plain(r)]), ...c.added.map((r) => ['ins', '+ ' + plain(r)])];
-  return el('div', {}, called(c.text), lines.length ? el('div', { class: 'diff' }, ...lines.slice(0, mostLines).map(([tag, text]) => el(tag, {}, text)),
-    lines.length > mostLines || c.cut ? el('p', { class: 'note' }, 'and more') : null) : null);
+  const records = [...c.removed.map((r) => ['del', '− ' + plain(r)]), ...c.added.map((r) => ['ins', '+ ' + plain(r)])];
+  const diff = (lines) => {
+    const box = el('div', { class: 'diff' });
+    for (const [tag, text] of lines) box.append(el(tag, {}, text));
+    return box;
+  };
+  const shortened = c.graph.length > shownSteps || records.length > mostLines;
+  const cut = c.cut && (records.length || c.graph.length) ? el('p', { class: 'note' }, 'and more, which the history has no room for') : null;
+  if (!shortened) return el('div', {}, called(c.text), records.length ? diff(records) : null, cut);
+
+  const summary = el('summary', { 'data-key': 'all ' + c.index }, `Show all ${whole(c.graph.length + records.length)} steps`);
+  const ontoggle = ({ target: details }) => {
+    if (!details.open) return expanded.delete(c.index);
+    expanded.add(c.index);
+    if (!details.querySelector('.diff')) details.append(diff([...graphLines(c.graph), ...records]));
+  };
+  return el('div', {}, called(c.text), el('details', { open: expanded.has(c.index), ontoggle }, summary), cut);
 }

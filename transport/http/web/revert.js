@@ -27,7 +27,7 @@ export function revertForm(page) {
     compare.disabled = true;
     try {
       const would = await preview(index);
-      const lines = [...consequences(would).map((line) => ['del', line]), ...graph(would.graph)];
+      const lines = [...consequences(would).map((line) => ['del', line]), ...graphLines(would.graph)];
       const n = would.graph.length + would.removed.length + would.added.length;
       fill(said, el('p', {}, n ? `Reverting to index ${index}: ${summary(would)}.` : 'Nothing would change.'),
         n || lines.length ? changes(would, lines) : null);
@@ -85,8 +85,8 @@ export function offer(index) {
   form.requestSubmit();
 }
 
-// graph are changes of topics and links as lines of a comparison.
-function graph(all) {
+// graphLines returns changes of topics and links as lines of a comparison.
+export function graphLines(all) {
   const link = (c) => `“${plain(c.from)}” to “${plain(c.to)}”`;
   const terms = (cost, at) => `${cost ?? 0}${at ? ` at “${plain(at)}”` : ''}`;
   return all.map((c) => {
@@ -98,6 +98,7 @@ function graph(all) {
       case 'unlink': return ['del', `− link ${link(c)}, cost ${terms(c.cost, c.at)}`];
       case 'cost': return ['ins', `+ link ${link(c)}, cost ${terms(c.cost, c.at)} instead of ${terms(c.was, c.was_at)}`];
       case 'subscribe': return ['ins', `+ subscriber “${plain(c.to)}” of “${plain(c.from)}”`];
+      case 'unsubscribe': return ['del', `− subscriber “${plain(c.to)}” of “${plain(c.from)}”`];
     }
     return ['ins', `${c.op} ${link(c)}`];
   });

@@ -162,7 +162,7 @@ exports.hiddenLinks = async (visit, { team }) => {
   await tab(page, 'History');
   await page.getByLabel('Topic of the changes').fill('secret.b');
   await button(page, 'Search').click();
-  await holds(page, '#history-list', 'Permission denied');
+  await holds(page, '#history-list', 'No change is about');
   await undo(page, 'team.a', 'destroy team.a');
   await holds(page, '#revert .said', '+ topic “team.a”', 'not reverted', '2 links');
   await button(page, 'Revert').click();

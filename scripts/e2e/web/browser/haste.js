@@ -185,9 +185,8 @@ exports.replacedTopic = async (visit) => {
   await page.goto(visit.url + '#history');
   await holds(page, '#history-list', 'audit');
   await page.getByLabel('Topic of the changes').fill('zurich ');
-  const found = page.waitForResponse(/history\?topic=Z%C3%BCrich&/);
   await button(page, 'Search').click();
-  await found;
+  await page.locator('#history-list td', { hasText: /^create audit$/ }).waitFor({ state: 'detached' });
   await holds(page, '#history-list', 'destroy');
   await visit.done(page);
 };
