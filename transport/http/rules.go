@@ -90,7 +90,7 @@ func reducedStatus(st api.Status) api.Status {
 		Members: st.Members, Problems: hideProblems(st.Problems), Role: st.Role, CommitIndex: st.CommitIndex,
 		ContactAge: st.ContactAge, Version: st.Version, ClusterVersion: st.ClusterVersion, Instance: st.Instance,
 		Topics: st.Topics, Listeners: st.Listeners, UptimeSeconds: st.UptimeSeconds,
-		Warnings: []string{},
+		Warnings: []string{}, CountersHidden: true,
 	}
 	for _, n := range st.Nodes {
 		out.Nodes = append(out.Nodes, api.NodeReport{

@@ -79,6 +79,7 @@ func TestStatusUnderAGrantNamesNoTopic(t *testing.T) {
 	}
 	want := troubledNodes{}.Status(t.Context())
 	want.Topics, want.Digest, want.Warnings, want.Problems[0], want.Nodes[0].Problems[0] = 1, "", []string{}, hiddenProblem, hiddenProblem
+	want.CountersHidden = true
 	want.Findings = nil
 	want.Nodes[0].Findings = nil
 	if d := cmp.Diff(want, got); d != "" || !strings.Contains(bodyFor(s, "root", "/v1/status"), "secret") {

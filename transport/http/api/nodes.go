@@ -65,6 +65,8 @@ type Status struct {
 	Certificate *Certificate `json:"certificate,omitempty"`
 	// Totals is absent for a caller with a grant.
 	Totals *StatusTotals `json:"totals,omitempty"`
+	// CountersHidden is true for a caller with a grant. The nodes' Events and Messages are then 0, and Queues is absent.
+	CountersHidden bool `json:"counters_hidden,omitempty"`
 }
 
 // StatusTotals counts the links, routes and MEIDs of the responding node's replica, including derived ones.

@@ -19,7 +19,7 @@ import { element, patch } from './view.js';
  *   messages: Counts, uptime_seconds: number, queues?: Queues}} Report
  * @typedef {{node: string, cluster_id: string, leader: string, term: number, applied_index: number,
  *   commit_index: number, digest: string, ice_instance: string, cluster_version: number, data: string,
- *   members: Member[], nodes: Report[] | null, warnings: string[] | null}} Status
+ *   members: Member[], nodes: Report[] | null, warnings: string[] | null, counters_hidden?: boolean}} Status
  */
 
 const shownBacklogs = 100;
@@ -36,7 +36,7 @@ export function showNodes(status) {
     el('div', { id: 'warnings', class: 'card', hidden: !warnings.length }, el('h2', {}, 'Warnings'),
       el('ul', {}, ...warnings.map((text) => el('li', {}, ...withCommands(text))))),
     card('Nodes', table('Nodes', ['Node', 'Address', 'Role', 'Voter', 'Version', ...reportHeads], rows)),
-    el('div', { class: 'pair' }, backlogs([...reports.values()]), cluster(status)),
+    el('div', { class: 'pair' }, backlogs(status), cluster(status)),
     card('Listeners', listeners(status.members)));
 }
 
@@ -58,22 +58,29 @@ function reportCells(r) {
   const number = (/** @type {string} */ text, style = '') => el('span', { class: `number ${style}` }, text);
   const connections = Object.entries(r.connections).filter(([, n]) => n > 0);
   const dropped = r.events.dropped + r.messages.dropped;
+  const counters = [number(whole(r.events.queued + r.messages.queued)), number(whole(dropped), dropped ? 'warn' : '')];
   return [
     number(whole(r.applied_index)), number(whole(r.lag)),
     r.contact_age_seconds < 0 ? number('never', 'bad') : number(lasting(r.contact_age_seconds)),
     number(bytes(r.disk_free_bytes), r.disk_free_bytes < r.disk_reserve_bytes ? 'bad' : ''),
     el('div', {}, whole(connections.reduce((sum, [, n]) => sum + n, 0)),
       el('p', { class: 'note' }, connections.map(([name, n]) => `${name} ${whole(n)}`).join(', '))),
-    number(whole(r.events.queued + r.messages.queued)), number(whole(dropped), dropped ? 'warn' : ''),
+    ...r.queues ? counters : ['–', '–'],
     number(lasting(r.uptime_seconds)),
   ];
 }
 
 /**
  * Shows each node's queue memory and spool, and the largest backlogs.
- * @param {Report[]} reports
+ * @param {Status} status
  */
-function backlogs(reports) {
+function backlogs({ members, nodes, counters_hidden: hidden }) {
+  if (hidden) return card('Backlogs', el('p', {}, 'Your grant hides the counters and backlogs of whole nodes. Each topic shows its own.'));
+
+  const reports = nodes ?? [];
+  const counted = new Set(reports.filter((r) => r.queues).map((r) => r.id));
+  const unknown = members.filter((m) => !counted.has(m.id))
+    .map((m) => el('p', { class: 'warn' }, `The backlogs of node ${plain(m.id)} are unknown.`));
   const usage = reports.flatMap(({ id, queues: q }) => !q ? [] : [el('p', { class: 'note' }, called(id),
     ` uses ${bytes(q.memory_bytes)} of ${bytes(q.memory_limit_bytes)} queue memory`,
     ` and ${bytes(q.spool_bytes)} of ${bytes(q.spool_limit_bytes)} spool.`)]);
@@ -83,8 +90,8 @@ function backlogs(reports) {
       b.kind === 'node' || b.kind === 'stream' && !b.topic ? '' : called(b.topic), plain(b.node),
       whole(b.events), bytes(b.bytes), bytes(b.spooled_bytes), lasting(b.oldest_seconds)]);
   const heads = ['Receiver', 'Topic', 'Node', 'Events', 'Size', 'On disk', 'Age'];
-  const list = rows.length ? table('Backlogs', heads, rows) : el('p', {}, 'All receivers keep up.');
-  return card('Backlogs', list, ...usage);
+  const none = unknown.length || !counted.size ? [] : [el('p', {}, 'All receivers keep up.')];
+  return card('Backlogs', ...unknown, ...rows.length ? [table('Backlogs', heads, rows)] : none, ...usage);
 }
 
 /** @param {Status} s */
@@ -94,7 +101,7 @@ function cluster(s) {
     ['Index', `${whole(s.applied_index)} of ${whole(s.commit_index)}`], ['State digest', s.digest],
     ['Ice instance', s.ice_instance], ['Cluster version', s.cluster_version], ['Data', s.data]];
   return card(`Status of node ${plain(s.node)}`, el('dl', { class: 'facts' },
-    ...facts.flatMap(([name, value]) => [el('dt', {}, name), el('dd', {}, called(String(value ?? '')))])));
+    ...facts.flatMap(([name, value]) => [el('dt', {}, name), el('dd', {}, called(String(value || '–')))])));
 }
 
 /**

@@ -54,10 +54,17 @@ func statsText(n api.NodeReport) string {
 	for _, c := range n.Connections {
 		connections += c
 	}
-	return fmt.Sprintf("%d\t%d\t%s\t%s\t%d\t%d\t%d",
-		n.AppliedIndex, n.Lag, contact, humanize.IBytes(n.DiskFree), connections,
-		n.Events.Queued+n.Messages.Queued, n.Events.Dropped+n.Messages.Dropped)
+	counters := "-\t-"
+	if hasCounters(n) {
+		counters = fmt.Sprintf("%d\t%d", n.Events.Queued+n.Messages.Queued, n.Events.Dropped+n.Messages.Dropped)
+	}
+	return fmt.Sprintf("%d\t%d\t%s\t%s\t%d\t%s",
+		n.AppliedIndex, n.Lag, contact, humanize.IBytes(n.DiskFree), connections, counters)
 }
+
+// hasCounters reports whether a node's counters and backlogs are known. A grant hides them. Nodes of v0.15.0 do not set
+// CountersHidden, but every release leaves the queues out.
+func hasCounters(n api.NodeReport) bool { return n.Queues != nil }
 
 const (
 	// largeCluster is the number of nodes above which status summarizes.
@@ -100,8 +107,12 @@ func briefStatus(st api.Status) (brief api.Status, rest string) {
 		parts = append(parts, fmt.Sprintf("%d with problems", unhealthy-briefLines))
 	}
 	if healthy > 0 {
-		parts = append(parts, fmt.Sprintf("%d healthy (%s; lag up to %d, %d queued, %d dropped)",
-			healthy, strings.Join(slices.Sorted(maps.Keys(versions)), ", "), lag, queued, dropped))
+		counters := ""
+		if slices.ContainsFunc(st.Nodes, hasCounters) {
+			counters = fmt.Sprintf(", %d queued, %d dropped", queued, dropped)
+		}
+		parts = append(parts, fmt.Sprintf("%d healthy (%s; lag up to %d%s)",
+			healthy, strings.Join(slices.Sorted(maps.Keys(versions)), ", "), lag, counters))
 	}
 	return brief, strings.Join(parts, ", ")
 }
@@ -138,14 +149,14 @@ func printStatus(s *command.Session, st api.Status, all bool) {
 	s.Linef("cluster    %s", st.ClusterID)
 	s.Linef("node       %s (%s)", st.Node, member.RoleText(st.Role, draining(st)))
 	s.Linef("leader     %s in term %d", cmp.Or(st.Leader, "none"), st.Term)
-	s.Linef("applied    %d, digest %s", st.AppliedIndex, st.Digest)
+	s.Linef("applied    %d, digest %s", st.AppliedIndex, cmp.Or(st.Digest, "-"))
 	s.Linef("topics     %d", st.Topics)
 	if st.Totals != nil {
 		s.Linef("links      %d", st.Totals.Links)
 		s.Linef("routes     %d", st.Totals.Routes)
 		s.Linef("meids      %d", st.Totals.MEIDs)
 	}
-	s.Linef("data       %s", st.Data)
+	s.Linef("data       %s", cmp.Or(st.Data, "-"))
 	if c := st.Certificate; c != nil {
 		s.Linef("tls        node %s of %s until %s, authority until %s",
 			c.Node, c.Cluster, c.Ends.Format(time.DateOnly), c.AuthorityEnds.Format(time.DateOnly))
@@ -245,7 +256,8 @@ func StatusCommands() []*command.Spec {
 			Long: `Show whether the cluster is healthy, then its nodes, backlogs, warnings and
 problems. A warning or problem ends with its code in brackets, if it has one.
 Alerts name the same code. On a terminal, long lines are wrapped. The command
-works without a leader.`,
+works without a leader. A dash stands for a value that is unknown, or that the
+caller's grant hides.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("all", false, fmt.Sprintf("list every node and problem, also with more than %d nodes", largeCluster))
 				f.Bool("check", false, "exit with code 1 if there is a problem; warnings do not count")

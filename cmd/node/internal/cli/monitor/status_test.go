@@ -16,6 +16,7 @@ func TestStatusOfALargeClusterFitsAScreen(t *testing.T) {
 		st := api.Status{Node: "n40"}
 		for i := range nodes {
 			n := api.NodeReport{ID: fmt.Sprint("n", i), Role: "non-voter", Answers: true, Version: "v1", Lag: uint64(i % 5), Events: api.Counts{Dropped: 2}}
+			n.Queues = &api.Queues{}
 			if i >= nodes-down {
 				n.Role, n.Answers = "unreachable", false
 				st.Problems = append(st.Problems, "node "+n.ID+" can't be reached")
@@ -42,6 +43,32 @@ func TestStatusOfALargeClusterFitsAScreen(t *testing.T) {
 		got := text(c.nodes, c.down, c.all)
 		if rows := strings.Count(got, " true ") + strings.Count(got, " false "); rows != c.rows || !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %d rows in\n%s", c, rows, got)
+		}
+	}
+}
+
+func TestStatusPrintsNoZeroForAHiddenCounter(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		nodes  int
+		queues *api.Queues
+		want   string
+	}{
+		{name: "idle", nodes: 1, queues: &api.Queues{}, want: "0 B 0 0 0"},
+		{name: "hidden", nodes: 1, want: "0 B 0 - -"},
+		{name: "hidden in a summary", nodes: 60, want: "60 healthy (v1; lag up to 0); see floe status --all"},
+	} {
+		var st api.Status
+		for i := range c.nodes {
+			st.Nodes = append(st.Nodes, api.NodeReport{ID: fmt.Sprint("n", i), Role: "non-voter", Answers: true, Version: "v1", Queues: c.queues})
+		}
+		st.Node = "other"
+
+		var out strings.Builder
+		printStatus(&command.Session{Process: command.Process{Out: &out}}, st, false)
+		got := strings.Join(strings.Fields(out.String()), " ")
+		if !strings.HasSuffix(got, c.want) || !strings.Contains(got, "digest - topics 0 data - ") {
+			t.Errorf("%s: want dashes for the digest and the data, and the end %q, got %q", c.name, c.want, got)
 		}
 	}
 }
