@@ -339,15 +339,16 @@ func (r *replayStep) checkReceiver(ctx context.Context, event api.Publish) error
 
 // NoReceiver returns the error for an event whose topic lacks the one receiver that the event names.
 func NoReceiver(event api.Publish, to delivery.Recipient) error {
-	refuse := func(kind api.Kind, receiver, name string) error {
+	refuse := func(kind api.Kind, receiver, name, remedy string) error {
 		return &api.Error{Kind: kind,
-			Message: fmt.Sprintf("the event is only for the %s %q, which topic %q does not have", receiver, name, event.Topic)}
+			Message: fmt.Sprintf("the event is only for the %s %q, which topic %q does not have%s", receiver, name, event.Topic, remedy)}
 	}
 	if to.Link {
-		return refuse(api.NoSuchLink, "link to", *event.Link)
+		return refuse(api.NoSuchLink, "link to", *event.Link, "")
 	}
 	if _, ok := topics.GroupName(*event.Subscriber); ok {
-		return refuse(api.NoSubscriber, "queue group", to.Identity.Name)
+		add := shellescape.QuoteCommand([]string{event.Topic, to.Identity.Name})
+		return refuse(api.NoSubscriber, "queue group", to.Identity.Name, "; first run floe group add -- "+add)
 	}
-	return refuse(api.NoSubscriber, "subscriber", *event.Subscriber)
+	return refuse(api.NoSubscriber, "subscriber", *event.Subscriber, "")
 }

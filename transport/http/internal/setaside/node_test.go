@@ -308,3 +308,14 @@ func TestReplayIntoATopicThatIsNoLongerDurableIsRefused(t *testing.T) {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }
+
+func TestReplayForARemovedGroupNamesTheCommandThatAddsIt(t *testing.T) {
+	event := api.Publish{Topic: "new orders", Subscriber: new("group/billing")}
+	var to delivery.Recipient
+	to.Identity.Name = "billing"
+
+	const want = "first run floe group add -- 'new orders' billing"
+	if err := NoReceiver(event, to); !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("got %v, want the end %q", err, want)
+	}
+}
