@@ -107,26 +107,20 @@ func (t *Topic) hopsOf(v *fsm.View, plan *topics.Plan) []hop {
 	hops := make([]hop, len(plan.Hops))
 	for i := range plan.Hops {
 		h := &plan.Hops[i]
-		hops[i] = hop{cost: h.Link.Cost, passed: t.passedCounter(h.Link.Serial)}
+		hops[i].cost = h.Link.Cost
 		if h.Target == nil {
+			hops[i].passed = t.passedCounter(h.Link.Serial, nil)
 			hops[i].receivers = []*Receiver{t.externalLink(v, plan.Topic, &h.Link)}
 			continue
 		}
-		hops[i].target, hops[i].receivers = h.Target.ID, t.hub.handle(h.Target).subscribers(v, h.Target)
+
+		target := t.hub.handle(h.Target)
+		hops[i].passed = t.passedCounter(h.Link.Serial, target)
+		hops[i].target = h.Target.ID
+		hops[i].receivers = target.subscribers(v, h.Target)
 		hops[i].groups = h.Target.Groups()
 	}
 	return hops
-}
-
-func (t *Topic) passedCounter(serial uint64) *meter {
-	if t.passed == nil {
-		t.passed = make(map[uint64]*meter)
-	}
-	if t.passed[serial] == nil {
-		t.passed[serial] = new(meter)
-		t.hub.removals.track(t)
-	}
-	return t.passed[serial]
 }
 
 // subscribers returns the receivers of the topic's own subscriptions, and opens any that are new.

@@ -89,7 +89,7 @@ func (m *removals) compare(t *Topic, next *topics.Graph) *topics.Topic {
 	present := t.serialsIn(is)
 	for serial := range t.serialsIn(was) {
 		if _, exists := present[serial]; !exists {
-			delete(t.passed, serial)
+			t.removeCounter(serial)
 		}
 		if r := t.receivers[serial]; r != nil {
 			m.missing[r] = t

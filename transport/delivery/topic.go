@@ -24,10 +24,11 @@ type Topic struct {
 	watches   trace.Watches[struct{}, *Traced]
 
 	// Guarded by hub.mu.
-	events    *backlog.Log         // for the subscribers; nil until there is one
-	receivers map[uint64]*Receiver // subscribers and external links, by serial
-	passed    map[uint64]*meter
-	gone      *Counts // total counts of closed receivers; nil until there is one
+	events    *backlog.Log            // for the subscribers; nil until there is one
+	receivers map[uint64]*Receiver    // subscribers and external links, by serial
+	passed    map[uint64]*linkCounter // by serial
+	inbound   *inbound                // nil until a link leads here
+	gone      *Counts                 // total counts of closed receivers; nil until there is one
 
 	wasDurable bool // the last fan-out was durable; guarded by hub.mu
 }

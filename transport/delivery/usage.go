@@ -110,19 +110,24 @@ type Usage struct {
 }
 
 // EachUsage visits the topics of [Hub.Stats] in any order, and returns its Total and Incoming. It is much faster, because
-// it lists nothing. visit must not keep its argument or call the hub.
-func (h *Hub) EachUsage(visit func(*Usage)) (total Counts, incoming uint64) {
+// it lists nothing. Recent and Idle follow only the links from visible topics. visit must not keep its argument or call the hub.
+func (h *Hub) EachUsage(visible Visible, visit func(*Usage)) (total Counts, incoming uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	period := h.period.Load()
-	linked := h.recentOverLinks(period)
 	total, incoming = h.gone, h.goneIncoming
 
 	var u Usage
 	for _, t := range h.used.all() {
 		u = Usage{ID: t.id, Name: t.name, Incoming: t.published.total.Load() + t.arrived.total.Load()}
-		u.Recent = t.published.recent(period) + t.arrived.recent(period) + linked[t.id]
-		if last := max(t.published.period.Load(), t.arrived.period.Load()); u.Recent == 0 && last < period {
+		u.Recent = t.published.recent(period) + t.arrived.recent(period)
+		last := max(t.published.period.Load(), t.arrived.period.Load())
+		if t.inbound != nil {
+			recent, lastLinked := t.inbound.activity(period, visible)
+			u.Recent += recent
+			last = max(last, lastLinked)
+		}
+		if u.Recent == 0 && last < period {
 			u.Idle = time.Duration(period-last) * usagePeriod
 		}
 		incoming += u.Incoming
@@ -139,24 +144,4 @@ func (h *Hub) EachUsage(visit func(*Usage)) (total Counts, incoming uint64) {
 		visit(&u)
 	}
 	return total, incoming
-}
-
-// recentOverLinks counts the recent events that have crossed links within the cluster, by target. h.mu must be held.
-func (h *Hub) recentOverLinks(period uint32) map[topics.ID]uint64 {
-	graph, linked := h.cluster.View().Graph, map[topics.ID]uint64{}
-	for _, t := range h.used.all() {
-		if t.published.recent(period) == 0 || len(t.passed) == 0 {
-			continue
-		}
-		source := graph.ByID(t.id)
-		if source == nil {
-			continue
-		}
-		for _, l := range source.Links {
-			if passed := t.passed[l.Serial]; passed != nil && l.Remote == nil {
-				linked[l.To] += passed.recent(period)
-			}
-		}
-	}
-	return linked
 }

@@ -52,7 +52,7 @@ func TestEachUsageAgreesWithStatsAndAgesTheEvents(t *testing.T) {
 		check := func() {
 			t.Helper()
 			var got []Usage
-			total, incoming := run.EachUsage(func(u *Usage) { got = append(got, *u) })
+			total, incoming := run.EachUsage(nil, func(u *Usage) { got = append(got, *u) })
 			if diff := cmp.Diff([]Usage{want}, got); diff != "" || total != stats.Total || incoming != 10 {
 				t.Errorf("total %+v, incoming %d: %s", total, incoming, diff)
 			}
@@ -77,7 +77,7 @@ func TestEventsOverLinksAreRecentOnlyForSeconds(t *testing.T) {
 		expect := func(want map[string]uint64) {
 			t.Helper()
 			recent := map[string]uint64{}
-			_, incoming := run.EachUsage(func(u *Usage) { recent[u.Name] = u.Recent })
+			_, incoming := run.EachUsage(nil, func(u *Usage) { recent[u.Name] = u.Recent })
 			if diff := cmp.Diff(want, recent); diff != "" || incoming != 7 {
 				t.Errorf("%d incoming events; recent ones: %s", incoming, diff)
 			}

@@ -29,7 +29,7 @@ func Collect(ctx context.Context, nodes Nodes, p *access.Permissions, query Quer
 	}
 	reports := nodes.Reports(ctx, queries)
 
-	out := api.Top{Nodes: []string{}, Missing: []string{}, Topics: []api.TopicTraffic{}, Wide: query.Wide}
+	out := api.Top{Nodes: []string{}, Missing: []string{}, Topics: []api.TopicTraffic{}, Wide: query.Wide, CountsLinked: true}
 	sums := topicSums{}
 	for _, id := range slices.Sorted(maps.Keys(queries)) {
 		r, responded := reports[id]
@@ -49,7 +49,11 @@ func Collect(ctx context.Context, nodes Nodes, p *access.Permissions, query Quer
 		sums.complete(ctx, nodes, query.Grant, reports)
 	}
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
-		out.Topics = append(out.Topics, sums[name].TopicTraffic)
+		t := sums[name].TopicTraffic
+		if !out.CountsLinked {
+			t.Linked = 0 // the part of some nodes would pass for the sum
+		}
+		out.Topics = append(out.Topics, t)
 	}
 	out.Endpoints, out.Routes = sumEndpoints(reports), sumRoutes(reports)
 	return out
@@ -62,6 +66,7 @@ func addTotals(out *api.Top, r Report) {
 	out.Subjects.Published += r.Subjects.Published
 	out.Subjects.Counts = sum(out.Subjects.Counts, r.Subjects.Counts)
 	out.Truncated = out.Truncated || r.Truncated
+	out.CountsLinked = out.CountsLinked && r.CountsLinked
 }
 
 // topicSums holds the sums over the nodes, by topic name.
@@ -75,6 +80,7 @@ func (s topicSums) add(t Topic) {
 	}
 	old.Published += t.Published
 	old.Arrived += t.Arrived
+	old.Linked += t.Linked
 	old.Offered += t.Offered
 	old.Delivered += t.Delivered
 	old.Dropped += t.Dropped

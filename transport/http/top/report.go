@@ -2,7 +2,7 @@
 //
 // A client subtracts two responses to get rates, so a listed topic needs the counters of all nodes. The requesting node
 // therefore asks a second time for the topics that only other nodes have listed. The work of a report grows with the
-// number of used topics only by one pass that allocates nothing.
+// number of used topics and links only by passes that allocate nothing.
 package top
 
 import (
@@ -53,6 +53,8 @@ type Report struct {
 	Published uint64             `json:"published,omitempty"`
 	Subjects  api.SubjectTraffic `json:"subjects,omitzero"`
 	Truncated bool               `json:"truncated,omitempty"`
+	// CountsLinked is false in the report of a node of v0.15.0, whose topics lack Linked.
+	CountsLinked bool `json:"counts_linked,omitempty"`
 	// FollowsQuery is always set. A node of v0.15.0 filters a report without it, and asks its sender for no more.
 	FollowsQuery bool `json:"follows_query,omitempty"`
 }
@@ -69,8 +71,9 @@ const never = time.Duration(math.MaxInt64)
 
 // Hub counts the events of topics and of their receivers. *delivery.Hub implements it.
 type Hub interface {
-	EachUsage(visit func(*delivery.Usage)) (total delivery.Counts, incoming uint64)
+	EachUsage(visible delivery.Visible, visit func(*delivery.Usage)) (total delivery.Counts, incoming uint64)
 	TopicStats(topics.ID) delivery.TopicStats
+	Linked(topics.ID, delivery.Visible) uint64
 }
 
 // Streams counts the events of connection-scoped subscribers. *native.Native implements it.
@@ -99,7 +102,7 @@ func (s Source) Report(q Query) Report {
 		permissions = q.Grant.Permissions()
 	}
 
-	out := Report{FollowsQuery: true}
+	out := Report{FollowsQuery: true, CountsLinked: true}
 	var listed []rank
 	if len(q.Only) == 0 {
 		listed = s.choose(permissions, q, &out)
@@ -111,13 +114,14 @@ func (s Source) Report(q Query) Report {
 		out.Subjects.Counts = CountsOf(new(streams[0]))
 	}
 
-	room := q.limit()
+	room, visible := q.limit(), visibleTo(permissions)
 	for _, r := range listed {
 		t := s.View.Graph.ByID(r.id)
 		if t == nil || !permissions.Allows(access.See, t.Name) {
 			continue
 		}
 		counters := Counters(s.View, t, s.Hub.TopicStats(t.ID), CountsOf(new(streams[t.ID])))
+		counters.Linked = s.Hub.Linked(t.ID, visible)
 		counters.Recent = r.recent
 		counters.Links = visibleLinks(permissions, counters.Links)
 		if !slices.Contains(q.Named, t.Name) {
@@ -136,7 +140,7 @@ func (s Source) choose(permissions *access.Permissions, q Query, out *Report) []
 	maps.DeleteFunc(queued, func(id topics.ID, _ uint64) bool { return !s.sees(permissions, id) })
 
 	busiest := ranking{limit: q.limit()}
-	total, incoming := s.Hub.EachUsage(func(u *delivery.Usage) {
+	total, incoming := s.Hub.EachUsage(visibleTo(permissions), func(u *delivery.Usage) {
 		if permissions != nil {
 			if !permissions.Allows(access.See, u.Name) {
 				return
@@ -196,6 +200,14 @@ func withoutLongIdle(sorted []rank) []rank {
 		end++
 	}
 	return sorted[:end]
+}
+
+// visibleTo returns the filter for the sources of links. A count that included a hidden topic's events would reveal it.
+func visibleTo(p *access.Permissions) delivery.Visible {
+	if p == nil {
+		return nil
+	}
+	return func(name string) bool { return p.Allows(access.See, name) }
 }
 
 // sees reports whether id is that of a topic which p may see. Without a grant, the topic may have been destroyed.

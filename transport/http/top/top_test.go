@@ -145,7 +145,7 @@ func TestIdleTopicsWithLargeTotalsDoNotPushOutABusyOne(t *testing.T) {
 
 		out, got := c.top(nil)
 		check(t, "busy", got["busy"], api.TopicTraffic{Name: "busy", Published: 2, Recent: 2, Links: []api.LinkTraffic{{To: "target", Forwarded: 2}}})
-		check(t, "its target", got["target"], api.TopicTraffic{Name: "target", Recent: 2})
+		check(t, "its target", got["target"], api.TopicTraffic{Name: "target", Linked: 2, Recent: 2})
 		check(t, "the one that was used last", got["slow"], api.TopicTraffic{Name: "slow", Published: 1})
 		check(t, "listed", len(got), api.TopLimit)
 		check(t, "truncated", out.Truncated, true)
@@ -310,8 +310,8 @@ func TestAGrantSeesOnlyItsTopicsAndLinks(t *testing.T) {
 
 		got, _ := c.top(access.Grant{Who: "token:a", Subscribe: []string{"a", "west/>"}}.Permissions(), "t0")
 		check(t, "response", got, api.Top{Nodes: []string{"n1"}, Missing: []string{}, Endpoints: []api.EndpointTraffic{}, Routes: []api.RouteTraffic{},
-			Published: 1, Events: api.Counts{Offered: 4, Queued: 4},
-			Topics: []api.TopicTraffic{{Name: "a", Published: 1, Offered: 4, Queued: 4, Recent: 2,
+			CountsLinked: true, Published: 1, Events: api.Counts{Offered: 4, Queued: 4},
+			Topics: []api.TopicTraffic{{Name: "a", Published: 1, Linked: 1, Offered: 4, Queued: 4, Recent: 2,
 				Links: []api.LinkTraffic{{To: "a", Forwarded: 1}, {To: "west/x", Remote: "floe west", Forwarded: 1}}}}})
 	})
 }
@@ -397,11 +397,11 @@ func (f fixed) Reports(context.Context, map[string]top.Query) map[string]top.Rep
 func TestCollectSumsEveryCounter(t *testing.T) {
 	report := func(n uint64, dead bool, links ...api.LinkTraffic) top.Report {
 		counts := api.Counts{Offered: n, Delivered: 2 * n, Dropped: 3 * n, Queued: 4 * n}
-		return top.Report{FollowsQuery: true, Events: counts, Messages: counts, Published: n,
+		return top.Report{FollowsQuery: true, CountsLinked: true, Events: counts, Messages: counts, Published: n,
 			Subjects:  api.SubjectTraffic{Published: n, Counts: counts},
 			Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: counts, Dead: dead}, {Name: "y:1"}},
 			Routes:    []api.RouteTraffic{{MType: 7, Messages: n}},
-			Topics: []top.Topic{{TopicTraffic: api.TopicTraffic{Name: "a", Published: n, Arrived: n, Offered: n, Delivered: n,
+			Topics: []top.Topic{{TopicTraffic: api.TopicTraffic{Name: "a", Published: n, Arrived: n, Linked: n, Offered: n, Delivered: n,
 				Dropped: n, Queued: n, Failing: int(n), FailingGroups: int(n), Recent: n, Links: links}}}}
 	}
 	b, c := api.LinkTraffic{To: "b", Forwarded: 1}, api.LinkTraffic{To: "c", Forwarded: 2}
@@ -409,7 +409,7 @@ func TestCollectSumsEveryCounter(t *testing.T) {
 
 	sum := report(11, true, b, c)
 	check(t, "response", got, api.Top{Nodes: []string{"n1", "n2"}, Missing: []string{"n3"}, Events: sum.Events, Messages: sum.Messages,
-		Published: 11, Subjects: sum.Subjects, Endpoints: sum.Endpoints, Routes: sum.Routes,
+		CountsLinked: true, Published: 11, Subjects: sum.Subjects, Endpoints: sum.Endpoints, Routes: sum.Routes,
 		Topics: []api.TopicTraffic{sum.Topics[0].TopicTraffic}})
 }
 
