@@ -35,8 +35,10 @@ refreshes until Ctrl-C. Elsewhere, and in floe admin, one sample is printed unle
 --count is given.
 
 PUBLISHED counts events published on a topic, and ARRIVED those that arrived over
-links or as messages. OFFERED counts each event once per receiver: a subscriber, a
-floe sub, a link to another cluster, or an endpoint. Of those, DELIVERED were sent
+links or as messages. Their sum ranks the topics.
+
+OFFERED counts each event once per receiver: a subscriber, a floe sub,
+a link to another cluster, or an endpoint. Of those, DELIVERED were sent
 and DROPPED are lost. FORWARDED counts events that crossed a link, and MESSAGES
 those relayed by a route. Two columns are not rates: QUEUED is the current
 backlog. FAILING counts the unreachable subscribers and links, and the queue

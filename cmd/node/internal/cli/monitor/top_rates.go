@@ -60,25 +60,19 @@ func (r *topRates) addTopics(prev, now api.Top, between span) {
 		}
 	}
 
-	linked := map[string]perSecond{} // by target, the events over links within the cluster
 	for _, t := range now.Topics {
 		was, listed := topics[t.Name]
 		i := between.onlyIf((listed || !prev.Truncated) && !was.Partial && !t.Partial)
+		linked := i.onlyIf(prev.CountsLinked && now.CountsLinked).rate(was.Linked, t.Linked)
 		r.Topics = append(r.Topics, topicRate{
-			Name: t.Name, Published: i.rate(was.Published, t.Published), Arrived: i.rate(was.Arrived, t.Arrived),
+			Name: t.Name, Published: i.rate(was.Published, t.Published), Arrived: i.rate(was.Arrived, t.Arrived).plus(linked),
 			Failing: t.Failing, rates: i.rates(was.Counts(), t.Counts()), recent: t.Recent,
 		})
 		for _, l := range t.Links {
 			before, listed := links[ends{t.Name, l.To, l.Remote}]
 			forwarded := i.onlyIf(listed || !was.MoreLinks).rate(before, l.Forwarded)
 			r.Links = append(r.Links, linkRate{From: t.Name, To: l.To, Forwarded: forwarded})
-			if l.Remote == "" {
-				linked[l.To] = linked[l.To].plus(forwarded)
-			}
 		}
-	}
-	for i, t := range r.Topics {
-		r.Topics[i].Arrived = t.Arrived.plus(linked[t.Name])
 	}
 }
 
@@ -111,7 +105,8 @@ func (r *topRates) addRoutes(prev, now []api.RouteTraffic, between span) {
 // response, which is by name.
 func (r *topRates) sort() {
 	slices.SortStableFunc(r.Topics, func(a, b topicRate) int {
-		return cmp.Or(compareRates(b.load(), a.load()), cmp.Compare(b.Queued, a.Queued), cmp.Compare(b.Failing, a.Failing))
+		return cmp.Or(compareRates(b.load(), a.load()), compareRates(b.Offered, a.Offered),
+			cmp.Compare(b.Queued, a.Queued), cmp.Compare(b.Failing, a.Failing))
 	})
 	slices.SortStableFunc(r.Links, func(a, b linkRate) int { return compareRates(b.Forwarded, a.Forwarded) })
 	slices.SortStableFunc(r.Endpoints, func(a, b endpointRate) int {
@@ -123,9 +118,9 @@ func (r *topRates) sort() {
 // recentSeconds is the mean time that api.TopicTraffic.Recent covers.
 const recentSeconds = 3
 
-// load returns the rate that ranks a topic. If that is unknown, it estimates it from any recent events.
+// load returns the rate that ranks a topic, here and in the web UI. If that is unknown, it estimates it from any recent events.
 func (t topicRate) load() perSecond {
-	if all := t.Published.plus(t.Arrived).plus(t.Offered); all != unknown || t.recent == 0 {
+	if all := t.Published.plus(t.Arrived); all != unknown || t.recent == 0 {
 		return all
 	}
 	return perSecond(t.recent) / recentSeconds
