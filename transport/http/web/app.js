@@ -9,7 +9,7 @@ import { createForm } from './change.js';
 import { loadForm } from './load.js';
 import { otherPages, showNodes } from './nodes.js';
 import { revertForm } from './revert.js';
-import { Rates } from './rates.js';
+import { rateMillis, Rates } from './rates.js';
 import { Routes } from './routes.js';
 import { ignoreHeldEnter, ignoreSecondClick } from './send.js';
 import { askForToken, tokenDialog } from './token.js';
@@ -18,7 +18,6 @@ import { withCommands } from './commands.js';
 import { FailedCounts, topicLink, topicProblems, topicsLine } from './troubles.js';
 import { patch, sleep } from './view.js';
 
-const every = 2000; // milliseconds between two questions
 const many = 1000; // of what is asked for each time; more are only every so many times:
 const seldom = 5;
 const pausePerItem = 0.6; // milliseconds; a minute for 100,000 topics
@@ -27,7 +26,7 @@ const queryLength = 6000; // nginx refuses a request line over 8 KiB
 const views = ['topics', 'clients', 'routes', 'apps', 'nodes', 'access', 'history'];
 
 const page = {
-  rates: new Rates(),
+  rates: new Rates((name) => page.topics.model.into(name).some((l) => !l.cluster)),
   failedCounts: new FailedCounts(),
   editing: false,
   view: 'topics',
@@ -257,8 +256,9 @@ function tools() {
 }
 
 async function forever() {
-  for (let wait = every / 2; ; wait = every) { // the first rates need a second answer
-    await sleep(wait);
+  await page.polled;
+  for (;;) {
+    await sleep(rateMillis);
     if (!document.hidden) await again();
   }
 }

@@ -38,8 +38,8 @@ const nodeID = (name, remote) => JSON.stringify([name, remote ?? '']);
 export class Graph {
   constructor(box, pick, hasProblem) {
     Object.assign(this, { box, pick, hasProblem, zoom: 1, drawnAs: '', busiest: new Busiest() });
-    byID('zoom-in').addEventListener('click', () => this.scale(this.zoom * 1.25));
-    byID('zoom-out').addEventListener('click', () => this.scale(this.zoom / 1.25));
+    byID('zoom-in').addEventListener('click', () => this.zoomBy(1.25));
+    byID('zoom-out').addEventListener('click', () => this.zoomBy(1 / 1.25));
     byID('zoom-fit').addEventListener('click', () => this.fit());
     this.drag();
     new ResizeObserver(() => this.model && this.draw(this.model, this.selected, this.rates)).observe(box, { box: 'border-box' });
@@ -47,6 +47,7 @@ export class Graph {
 
   // draw draws the graph, or the part that matters most.
   draw(model, selected, rates) {
+    if (selected !== this.selected) this.zoomChosen = false;
     Object.assign(this, { model, selected, rates });
     if (!this.box.clientWidth) return;
     const frame = { w: this.box.offsetWidth - 4, h: this.box.offsetHeight - 4 };
@@ -123,7 +124,13 @@ export class Graph {
     const boxes = svg('g', {}, ...nodes.map((n) => this.node(n, placed.place.get(n.id))));
     const about = `${nodes.length} nodes and ${links.length} links drawn; also listed in the table below`;
     this.picture = svg('svg', { viewBox: `${-margin} ${-margin} ${this.size.w} ${this.size.h}`, role: 'group', 'aria-label': about }, arrowhead(), lines, labels, boxes);
+    const { scrollLeft, scrollTop } = this.box;
     fill(this.box, this.picture);
+    if (this.zoomChosen) {
+      this.scale(this.zoom);
+      this.box.scrollTo(scrollLeft, scrollTop);
+      return;
+    }
     // An overview that would be too small to read opens enlarged, and scrolls.
     this.fit(this.selected === undefined ? legibleZoom : 0);
   }
@@ -172,7 +179,7 @@ export class Graph {
     const { nodes, missing } = this.rates;
     write(byID('graph-note'), [this.part.note, this.part.links.length && !this.part.note ? 'Numbers on links are costs.' : '', nodes ? `Rates from ${plain(nodes)}.` : '', missing?.length ? `${plain(missing.join(', '))} did not answer.` : ''].filter(Boolean).join(' '));
     for (const n of this.part.nodes) {
-      const events = n.remote ? '' : rate(this.rates.flow(n.name));
+      const events = n.remote ? '' : this.rates.flowText(n.name);
       const below = events || (n.more ? `+${n.more} link${n.more > 1 ? 's' : ''}` : '');
       write(n.rate, below);
       n.group.setAttribute('aria-label', accessibleName(n, below));
@@ -222,7 +229,14 @@ export class Graph {
     write(byID('graph-title'), this.part.title);
   }
 
+  // zoomBy sets a zoom that outlasts new drawings, until the user clicks Fit or selects another topic.
+  zoomBy(factor) {
+    this.zoomChosen = true;
+    this.scale(this.zoom * factor);
+  }
+
   fit(leastZoom = 0) {
+    this.zoomChosen = false;
     this.scale(phone() ? Math.min(1, Math.max(this.box.clientWidth / this.size.w, 0.72)) : Math.max(leastZoom, this.part.zoom));
     const id = this.part.centre ?? (this.selected === undefined ? '' : nodeID(this.selected));
     const at = this.part.nodes.find((n) => n.id === id);

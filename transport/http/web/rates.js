@@ -1,10 +1,14 @@
 // Rates from counters: what two responses of GET /v1/top differ by. An unknown figure is undefined, never 0.
 
 import { Timeline } from './chart.js';
+import { rate as rateText } from './dom.js';
+
+// rateMillis is the shortest time over which a rate is taken. Events come in bursts, so a shorter one gives false peaks and gaps.
+export const rateMillis = 2000;
 
 const forget = 30000; // milliseconds after which an older figure says nothing
 const recentSeconds = 3; // about the time that a topic's counter "recent" covers
-const pauseMillis = 10000; // a slow topic keeps its rank during a pause of this length
+const holdMillis = 10000; // how long a topic keeps its rank after a small change of its rate
 const listedRoutes = 1000; // a response with this many routes may lack others
 
 const unused = { published: 0, arrived: 0, offered: 0, delivered: 0, dropped: 0, queued: 0, failing: 0 };
@@ -35,70 +39,76 @@ class Counters {
 }
 
 export class Rates {
-  constructor() {
+  // isTarget reports whether a link within the cluster leads to a topic.
+  constructor(isTarget) {
+    this.isTarget = isTarget;
     this.topics = new Map(); // by name: the listed counters, and their rates
-    this.inflow = new Map(); // by name: what comes over links inside the cluster
     this.endpoints = new Map(); // by name
     this.ranks = new Map(); // by name; see rank
     this.timeline = new Timeline();
   }
 
-  // take takes a response. The timeline also notes when the selected topic is idle.
+  // take takes a response. Counters are those of the latest response, now. Rates are taken between start and end, and a
+  // response that comes too soon after end, as after a click, leaves them alone.
   take(top, selected, at = performance.now()) {
-    const was = this.now, now = this.now = new Counters(top, at);
-    this.was = was?.nodes === now.nodes && at - was.at <= forget ? was : undefined; // sums over other nodes tell nothing
+    const now = this.now = new Counters(top, at);
+    const comparable = this.end?.nodes === now.nodes && at - this.end.at <= forget; // sums over other nodes tell nothing
+    const early = comparable && at - this.end.at < rateMillis;
+    if (!early) {
+      this.start = comparable ? this.end : undefined;
+      this.end = now;
+    }
     this.nodes = now.nodes;
     this.missing = top.missing;
 
     this.topics = new Map(top.topics.map((t) => [t.name, this.figures(t.name, t)]));
     this.endpoints = new Map((top.endpoints ?? []).map((e) => [e.name, { ...e, rate: this.pace((c) => c.endpoints.get(e.name)) }]));
-    this.inflow.clear();
-    for (const t of top.topics) {
-      for (const l of t.links ?? []) {
-        const { rate } = this.link({ ...l, from: t.name });
-        if (!l.remote && rate > 0) this.inflow.set(l.to, (this.inflow.get(l.to) ?? 0) + rate);
-      }
-    }
     this.total = { // with the subjects that name no topic
       ...top.events, published: top.published, rate: this.pace((c) => c.top.published),
       subjects: { ...top.subjects, rate: this.pace((c) => c.top.subjects?.published) },
       out: this.pace((c) => c.top.events?.delivered), lost: this.pace((c) => c.top.events?.dropped),
     };
+    if (early) return;
 
-    const names = [...new Set([...this.topics.keys(), ...this.inflow.keys()])];
+    const names = [...this.topics.keys()];
     this.ranks = new Map(names.map((name) => [name, this.nextRank(name, at)]));
     if (this.total.rate !== undefined) this.record(names, selected, at);
   }
 
   // pace returns the growth per second of a counter. A counter that fell belongs to a restarted node or a new topic.
   pace(count) {
-    const growth = this.was && count(this.now) - count(this.was);
-    return growth >= 0 ? growth / (this.now.at - this.was.at) * 1000 : undefined;
+    const growth = this.start && count(this.end) - count(this.start);
+    return growth >= 0 ? growth / (this.end.at - this.start.at) * 1000 : undefined;
   }
 
   figures(name, counters) {
-    const pace = (count) => this.pace((c) => c.topic(name) && count(c.topic(name)));
+    const pace = (count) => this.pace((c) => c.topic(name) && count(c.topic(name), c));
+    const linked = (t, c) => c.top.counts_linked || !this.isTarget(name) ? t.linked ?? 0 : undefined;
     return {
-      ...counters, failing: unreachable(counters),
+      ...counters, failing: unreachable(counters), linked: this.now && linked(counters, this.now), over: pace(linked),
       rate: pace((t) => t.published + t.arrived), out: pace((t) => t.delivered), lost: pace((t) => t.dropped),
     };
   }
 
-  // record adds the known rates to the timeline.
+  // record adds the known rates to the timeline, which also notes when the selected topic is idle.
   record(names, selected, at) {
     const sample = (f, incoming) => ({ incoming, delivered: f.out, dropped: f.lost, backlog: f.queued });
     const samples = names.map((name) => [name, sample(this.topic(name), this.flow(name))]);
-    const complete = !this.was.top.truncated && !this.now.top.truncated;
+    const complete = !this.start.top.truncated && !this.end.top.truncated;
     const kept = samples.filter(([name, s]) => name === selected || Object.values(s).some((value) => value !== 0));
     this.timeline.add(at, kept, sample(this.total, this.total.rate), complete);
   }
 
-  // nextRank keeps a topic's rank while its rate is about the same, so that topics with equal rates keep their places.
+  // nextRank keeps a topic's rank while its rate stays the same, give or take one event or 1%, so that topics with equal
+  // rates keep their places. The rank follows a small change, such as a slow topic's pause, once it has lasted for holdMillis.
   nextRank(name, at) {
     const rate = this.flow(name) ?? (this.topic(name).recent ?? 0) / recentSeconds, old = this.ranks.get(name);
-    const alike = old?.rate > 0 && Math.abs(rate - old.rate) <= Math.max(1, old.rate / 4);
-    if (alike && rate === 0 && at - old.at < pauseMillis) return old;
-    return { rate: alike && rate > 0 ? old.rate : rate, at };
+    if (!old?.rate) return { rate, at };
+
+    const change = Math.abs(rate - old.rate);
+    if (rate > 0 && change <= Math.max(1000 / rateMillis, old.rate / 100)) return { rate: old.rate, at };
+    if (change <= Math.max(1, old.rate / 4) && at - old.at < holdMillis) return old;
+    return { rate, at };
   }
 
   // rank says how busy a topic is now. It is for sorting, not for display.
@@ -106,8 +116,14 @@ export class Rates {
 
   // flow is what goes through a topic, published on it or come over links.
   flow(name) {
-    const { rate } = this.topic(name), inflow = this.inflow.get(name);
-    return inflow ? (rate ?? 0) + inflow : rate;
+    const { rate, over } = this.topic(name);
+    return rate === undefined || over === undefined ? undefined : rate + over;
+  }
+
+  // flowText is empty for an idle topic, and a dash if the flow is unknown although other rates are known.
+  flowText(name) {
+    const flow = this.flow(name);
+    return flow === undefined && this.start ? '–' : rateText(flow);
   }
 
   // counted reports whether a topic's counters are known.

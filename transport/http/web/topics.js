@@ -39,7 +39,7 @@ export class Topics {
 
   row(name) {
     const f = this.page.rates.topic(name);
-    return [this.model.names.has(name) ? called(name) : el('del', {}, called(name)), mark(f, this.failedEvents(name), this.troubled.has(name)), el('span', { class: 'rate' }, rate(this.page.rates.flow(name)))];
+    return [this.model.names.has(name) ? called(name) : el('del', {}, called(name)), mark(f, this.failedEvents(name), this.troubled.has(name)), el('span', { class: 'rate' }, this.page.rates.flowText(name))];
   }
 
   failedEvents(name) { return this.page.failedCounts.byTopic.get(name) ?? 0; }
@@ -88,8 +88,9 @@ export class Topics {
   // inSight returns the topics whose figures are shown, most important first.
   inSight() {
     const name = this.selected;
-    const chosen = name === undefined ? [] : [name, ...this.model.into(name).filter((l) => !l.cluster).map((l) => l.from)];
-    return [...new Set([...chosen, ...this.graph.names(), ...this.list.seen()])];
+    const chosen = name === undefined ? [] : [name];
+    const sources = chosen.flatMap((to) => this.model.into(to)).filter((l) => !l.cluster).map((l) => l.from);
+    return [...new Set([...chosen, ...this.list.seen(), ...this.graph.names(), ...sources])];
   }
 
   // tick shows new rates.
@@ -196,14 +197,14 @@ export class Topics {
 
   // counters shows the figures of a topic or of all, which are also the legend of the charts below them.
   counters(f, name) {
-    const { rates } = this.page, { inflow, timeline } = rates, over = inflow.get(name);
+    const { rates } = this.page, { timeline } = rates;
     if (name === undefined ? !f : !rates.counted(name)) {
       return [el('p', { class: 'note' }, f?.partial ? 'The counters are unknown, because a node has not reported its part.' : 'Loading counters …')];
     }
     return [el('dl', { class: 'facts counters' },
       ...fact('Published', 'incoming', whole(f.published), rate(f.rate)), ...f.arrived ? fact('From outside', 'incoming', whole(f.arrived)) : [],
       ...f.subjects?.published ? fact('Without a topic', 'incoming', whole(f.subjects.published), rate(f.subjects.rate)) : [],
-      ...over ? fact('Over links', 'incoming', '', rate(over)) : [],
+      ...name !== undefined && f.linked !== 0 ? fact('Over links', 'incoming', f.linked === undefined ? 'unknown' : whole(f.linked), rate(f.over)) : [],
       ...fact('Delivered', 'delivered', whole(f.delivered), rate(f.out)), ...fact('Dropped', 'dropped', whole(f.dropped), rate(f.lost), f.dropped > 0),
       ...fact('Backlog', 'backlog', whole(f.queued))), charts(timeline.points(name))];
   }

@@ -150,10 +150,10 @@ exports.busiestNow = async (visit) => {
 async function ratesOfResponses() {
   const { Rates } = await import(`${location.origin}/web/rates.js`);
   const topic = (/** @type {string} */ name, /** @type {number} */ n) =>
-    ({ name, published: n, arrived: 0, delivered: 0, dropped: 0, links: [{ to: 'sink', forwarded: n }] });
+    ({ name, published: 2 * n, arrived: 0, delivered: 0, dropped: 0, links: [{ to: 'sink', forwarded: 2 * n }] });
   const after = (/** @type {object[]} */ ...responses) => {
-    const rates = new Rates();
-    responses.forEach((top, i) => rates.take({ nodes: ['n1'], topics: [], ...top }, undefined, 1000 * i));
+    const rates = new Rates(() => false);
+    responses.forEach((top, i) => rates.take({ nodes: ['n1'], topics: [], ...top }, undefined, 2000 * i));
     return rates;
   };
   const of = (/** @type {object[]} */ ...responses) => {

@@ -431,7 +431,7 @@ async function alone(visit, facts) {
   const page = await visit.open();
   page.expected = ['404', 'ERR_FAILED', 'Failed to load'];
   let published = 0;
-  await page.route('**/v1/top*', (route) => route.fulfill({ json: { node: 'n1', nodes: ['n1', 'n2'], missing: ['n3'], topics: [{ name: 'berlin', published: published += 9000, arrived: 0, offered: 0, delivered: 0, dropped: 0, queued: 0, failing: 0 }] } }));
+  await page.route('**/v1/top*', (route) => route.fulfill({ json: { node: 'n1', nodes: ['n1', 'n2'], missing: ['n3'], counts_linked: true, topics: [{ name: 'berlin', published: published += 9000, arrived: 0, offered: 0, delivered: 0, dropped: 0, queued: 0, failing: 0 }] } }));
   await page.reload();
   await holds(page, '#topic-list', 'archive');
   await holds(page, '#graph-note', 'Rates from n1, n2.', 'n3 did not answer.');
