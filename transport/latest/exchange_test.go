@@ -111,6 +111,12 @@ func (n *network) open(_ context.Context, id string) (Stream, error) {
 	return pipe{ctx, abort, back, there}, nil
 }
 
+func (n *network) streamsOpened() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.opened
+}
+
 type pipe struct {
 	ctx     context.Context
 	abort   func()
@@ -224,8 +230,8 @@ func TestClusterWithoutThePolicyHasNoStreams(t *testing.T) {
 		commit(n.t, n.cluster, fsm.DropPolicy{Pattern: ">"})
 		n1, n2 := n.start("n1"), n.start("n2")
 		time.Sleep(time.Minute)
-		if n.opened != 0 {
-			n.t.Errorf("%d streams were opened", n.opened)
+		if got := n.streamsOpened(); got != 0 {
+			n.t.Errorf("%d streams were opened", got)
 		}
 
 		commit(n.t, n.cluster, setLatest("a"))
@@ -277,6 +283,66 @@ func TestClocksOfIdleNodesStayTogether(t *testing.T) {
 		defer n2.unlock()
 		if now := time.Duration(n2.clock.now()); now < time.Hour {
 			n.t.Errorf("the other clock is at %v", now)
+		}
+	})
+}
+
+func TestRunningNodeNoticesAPauseAndNoIdleTime(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n1 := n.start("n1")
+		datesBackAfter := func(pause time.Duration) bool {
+			time.Sleep(time.Minute)
+			n1.lock()
+			defer n1.unlock()
+			n1.clock.read -= pause
+			n1.clock.now()
+			return n1.clock.datesBack()
+		}
+		if idle, paused := datesBackAfter(0), datesBackAfter(2*minPause); idle || !paused {
+			n.t.Errorf("it dates events back when idle: %t; after a pause: %t", idle, paused)
+		}
+	})
+}
+
+func TestEraAfterARestartFollowsThatOfTheFile(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n1 := n.start("n1")
+		n1.lock()
+		n1.clock.era += era(time.Hour) // its wall clock was ahead
+		n1.unlock()
+		n1.put("a", "k.go=1")
+		n1.stop()
+
+		if restarted := n.start("n1"); restarted.clock.era <= n1.clock.era {
+			n.t.Errorf("the era is %d after %d", restarted.clock.era, n1.clock.era)
+		}
+	})
+}
+
+func TestStopSavesTheValuesIfTheOtherNodeDoesNotAnswer(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n1 := n.start("n1")
+		n1.put("a", "k.go=1")
+		n1.addOutlet()
+
+		ctx, cancel := context.WithTimeout(n1.ctx, time.Second)
+		defer cancel()
+		n1.Stop(ctx)
+		n.wantFile("n1", true)
+	})
+}
+
+func TestChangeOfTheStateKeepsTheStreams(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n.start("n1")
+		n.start("n2")
+		time.Sleep(time.Minute)
+		before := n.streamsOpened()
+
+		commit(n.t, n.cluster, fsm.CreateTopic{Name: "b"})
+		time.Sleep(time.Minute)
+		if got := n.streamsOpened(); got != before {
+			n.t.Errorf("%d more streams were opened", got-before)
 		}
 	})
 }

@@ -115,3 +115,16 @@ func TestLeaderRepeatsAllValuesWhenInDoubt(t *testing.T) {
 		})
 	}
 }
+
+func TestNewRoundHasAllValuesEvenIfTheLastTakeComesBack(t *testing.T) {
+	_, s := startStore(t)
+	f := s.SubscriberFeed(s.id("a"), 1)
+	s.put("a", "k.go=1", "k.stop=2")
+	wantTake(t, f, "k.go=1")
+	wantTake(t, f, "k.stop=2")
+
+	f.Restart()
+	f.More()
+	f.Unanswered()
+	wantTake(t, f, "k.go=1")
+}

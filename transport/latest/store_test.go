@@ -155,6 +155,9 @@ func TestFrozenNodeHearsTheOthersAndThenRefusesOnlyTheKeysThatTheyHaveWritten(t 
 		_, stores := startStores(t, 2)
 		frozen, other := stores[0], stores[1]
 		streams := connectAll(frozen, other)
+		other.put("a", "own.go=before")
+		carry(streams...)
+		*frozen.now += checkEvery
 		frozen.watchForPauses(true)
 		*frozen.now += 3 * time.Second
 		other.put("a", "k.stop=new")
@@ -265,13 +268,14 @@ func TestRepeatOfALinkReplacesNoNewerValueOfAnySite(t *testing.T) {
 }
 
 func TestMatchingFindsExactlyTheTopicsOfAPattern(t *testing.T) {
-	names := []string{"a", "a.b", "a.b.c", "a.c", "b.b", "a b", "*"}
+	names := []string{"a", "a.b", "a.b.c", "a.c", "b.b", "a b", "*", "a.gone.c"}
 	c := newCluster(t, "c", append(names, "a.empty", "a.gone")...)
 	s := newTestStore(t, c.View, new(time.Duration), 1)
 	for _, name := range append(names, "a.gone") {
 		s.put(name, "k.go=1")
 	}
 	commit(t, c, fsm.DestroyTopic{Name: "a.gone"})
+	s.refresh()
 
 	for _, pattern := range []string{">", "*", "a", "a.>", "a.*", "*.b", "*.b.>", "a%20b", "c", "a.b.c.d"} {
 		var got []string

@@ -1,6 +1,7 @@
 package latest
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -208,5 +209,41 @@ func TestCopyOfAValueHasAllItsFields(t *testing.T) {
 	carry(streams...)
 	if err != nil || !reflect.DeepEqual(stores[1].seen, []Value{sent}) {
 		t.Errorf("got %+v, want %+v: %v", stores[1].seen, sent, err)
+	}
+}
+
+func TestArrivalOverALinkReachesANodeThatNeverHadItsValue(t *testing.T) {
+	_, stores := startStores(t, 2)
+	streams := connectAll(stores...)
+	far := newTestStore(t, newCluster(t, "far", "a").View, stores[0].now, 7)
+	far.put("a", "k.mode=far")
+	linked := Value{Tail: far.seen[0].Tail, Linked: true}
+
+	if _, err := stores[0].Put(stores[0].id("a"), linked, nil); err != nil {
+		t.Fatal(err)
+	}
+	stores[1].put("a", "k.mode=own")
+	carry(streams[1]) // replaces the linked value before it is sent
+	carry(streams...)
+
+	if _, err := stores[1].Put(stores[1].id("a"), linked, nil); !errors.Is(err, ErrNoValue) {
+		t.Errorf("the link's repeat: got %v, want %v", err, ErrNoValue)
+	}
+	stores[1].wantValues("a", "k.mode=own")
+}
+
+func TestTwoRunningErasMeetInTheOlder(t *testing.T) {
+	_, stores := startStores(t, 4)
+	connectAll(stores[:2]...)
+	connectAll(stores[2:]...)
+	newer, older := stores[0], stores[2]
+
+	_, first := newer.addOutlet()
+	if _, err := older.addInlet(first); !errors.Is(err, errOtherEra) {
+		t.Errorf("got %v, want %v", err, errOtherEra)
+	}
+	connect(older, newer)
+	if newer.clock.era != older.clock.era {
+		t.Errorf("the eras are %d and %d", newer.clock.era, older.clock.era)
 	}
 }
