@@ -3,6 +3,9 @@
 // A request that waits for one of the browser's connections times out like one to a silent node.
 const connectionsHint = ' If other tabs use “Watch” or “Next event”, stop one: a browser opens only six connections to a node.';
 
+// The node tells a caller without credentials which flags to use.
+const commandLineHint = /: provide a token .*/;
+
 // Refused is an answer that is not 2xx, or none (status 0).
 export class Refused extends Error {
   constructor(status, kind, message) {
@@ -15,14 +18,14 @@ export class Refused extends Error {
   get words() {
     if (this.status === 0) return 'This node is not responding.' + (this.kind === 'timeout' ? connectionsHint : '');
     const said = this.message.charAt(0).toUpperCase() + this.message.slice(1);
-    if (this.status === 401) return (token() ? 'The token was rejected: ' : 'A token is required (select “Token” above): ') + this.message;
+    if (this.status === 401) return (token() ? 'The token was rejected: ' : 'A token is required (select “Token” above): ') + this.message.replace(commandLineHint, '');
     if (this.status === 403) return 'Permission denied: ' + this.message.replace(/^permission denied: /, '');
     return said;
   }
 }
 
 /**
- * Reports whether the node denied a request. Nodes log that, so the page does not repeat such a request by itself.
+ * Reports whether the node denied a request.
  * @param {unknown} error
  */
 export const isDenial = (error) => error instanceof Refused && [401, 403].includes(error.status);
@@ -78,5 +81,29 @@ export async function call(method, path, query = {}, body, moreHeaders = {}) {
   return { data, headers: answer.headers };
 }
 
+// Nodes audit each denied request. A denial therefore stands until the state changes, which may have changed the access.
+const denials = new Map(); // by request: the error, and when it came
+const denialMillis = 10000; // a denial stands at least this long, because a cluster's state may change all the time
+let index = 0; // the node's applied index
+
+// forgetDenials lets every request reach the node again. It is for what the user asks for.
+export const forgetDenials = () => denials.clear();
+
 // look is a read from the asked node's own copy: it works without a leader.
-export const look = (path, query = {}) => call('GET', path, { ...query, stale: '1' });
+export async function look(path, query = {}) {
+  const request = JSON.stringify([path, query]), denial = denials.get(request), askedAt = index;
+  if (denial && (denial.index === index || performance.now() < denial.time + denialMillis)) throw denial.error;
+
+  denials.delete(request);
+  return call('GET', path, { ...query, stale: '1' }).catch((error) => {
+    if (error.status === 403) denials.set(request, { error, index: askedAt, time: performance.now() });
+    throw error;
+  });
+}
+
+// readStatus returns the node's status. It is requested after a denial too, since nothing else tells of a change.
+export async function readStatus() {
+  const { data } = await call('GET', '/v1/status', { stale: '1' });
+  index = data.applied_index;
+  return data;
+}

@@ -1,7 +1,7 @@
 // The page: its views, and what it asks the node every two seconds.
 
 import { showAccess } from './access.js';
-import { isDenial, look, Refused } from './api.js';
+import { forgetDenials, isDenial, look, readStatus, Refused } from './api.js';
 import { byID, el, lasting, plain, plural, short, write } from './dom.js';
 import { Clients } from './clients.js';
 import { apps, history, historySearch } from './cluster.js';
@@ -12,11 +12,11 @@ import { revertForm } from './revert.js';
 import { rateMillis, Rates } from './rates.js';
 import { Routes } from './routes.js';
 import { ignoreHeldEnter, ignoreSecondClick } from './send.js';
-import { askForToken, tokenDialog } from './token.js';
+import { askForToken, showTokenState, tokenDialog } from './token.js';
 import { Topics } from './topics.js';
 import { withCommands } from './commands.js';
 import { FailedCounts, topicLink, topicProblems, topicsLine } from './troubles.js';
-import { patch, sleep } from './view.js';
+import { patch, reveal, sleep } from './view.js';
 
 const many = 1000; // of what is asked for each time; more are only every so many times:
 const seldom = 5;
@@ -84,30 +84,39 @@ async function readGraph() {
   return graph.topics.length + graph.links.length;
 }
 
+// readAt has, for each view that may be shown, the start of the poll that last read its data.
+const readAt = new Map();
+
 // ask asks the node for all that is in sight.
 async function ask(awaited) {
   if (awaited) {
     page.turn = 0;
     historyReading = new Reading(); // the search or the buttons may have changed
+    forgetDenials();
   }
-  let status;
+  const start = performance.now();
+  let status, failed;
   try {
-    status = (await look('/v1/status')).data;
+    status = await readStatus();
     page.status = status;
+    readAt.set('nodes', start);
     head(status);
     if (page.view === 'nodes') showNodes(status); // a node in no cluster refuses the calls below
     page.turn++;
     await graphReading.repeat(status.applied_index, awaited, readGraph);
     page.failedCounts.poll(status); // the next turn shows the result
     await figures();
+    const view = page.view;
     await inSight(awaited);
-    page.last = performance.now();
+    readAt.set(view, start);
     byID('main').hidden = false;
     problems(status.problems);
   } catch (e) {
     if (!(e instanceof Refused)) console.error(e);
-    // The other views show what the token could read earlier. The nodes need only the status.
-    if (isDenial(e)) byID('main').hidden = e.status === 401 || !status || page.view !== 'nodes';
+    failed = e;
+    if (e.status === 401 || isDenial(e) && !status) forgetAll();
+    else if (isDenial(e) && page.view !== 'nodes') readAt.delete(page.view); // the nodes need only the status
+    byID('main').hidden = !readAt.has(page.view);
     if (page.view === 'nodes' && page.status) showNodes(page.status);
     problems(page.status?.problems ?? [], e);
     if (e.status === 401 && !page.askedForToken) {
@@ -115,6 +124,16 @@ async function ask(awaited) {
       askForToken();
     }
   }
+  if (status || isDenial(failed)) showTokenState(failed?.status === 401);
+  document.body.classList.toggle('outdated', readAt.get(page.view) !== start);
+}
+
+// forgetAll takes out of sight what the token could read earlier.
+function forgetAll() {
+  readAt.clear();
+  page.status = undefined;
+  write(byID('where'), 'No access');
+  page.retitle();
 }
 
 // due tells whether this is a turn to ask for so many things: many are asked for seldom.
@@ -154,8 +173,9 @@ function head(s) {
 function problems(all, e) {
   const topics = new Map(topicProblems(page.status).map((f) => [f.text, f.topic]));
   const line = (text) => el('li', {}, ...exists(topics.get(text)) ? [topicLink(topics.get(text), showTopic), ' · '] : [], ...withCommands(text));
-  const counted = page.failedCounts.covered(page.status);
-  const lines = [...e ? [failure(e)] : [], ...troubledTopics(), ...all.filter((text) => !counted.has(text)).map(line)];
+  const mayCount = page.status && !isDenial(e); // otherwise the counts are what the token could read earlier
+  const counted = mayCount ? page.failedCounts.covered(page.status) : new Set();
+  const lines = [...e ? [failure(e)] : [], ...mayCount ? troubledTopics() : [], ...all.filter((text) => !counted.has(text)).map(line)];
   const box = byID('problems');
   const warnings = page.status?.warnings?.length ?? 0;
   write(byID('tab-nodes').querySelector('.tag'), warnings ? plural(warnings, 'warning') : '');
@@ -165,9 +185,10 @@ function problems(all, e) {
 
 // failure returns the banner's line about a poll that failed.
 function failure(e) {
-  const gone = page.last && (e.status === 0 || e.status >= 500);
-  const rest = gone ? [` The data shown is ${lasting((performance.now() - page.last) / 1000)} old.`, ...otherPages(page.status)] : [];
-  return el('li', {}, ...withCommands(e.words ?? 'This page failed: ' + e.message), ...rest);
+  const age = readAt.has(page.view) ? performance.now() - readAt.get(page.view) : 0;
+  const old = age > rateMillis ? ` The data shown is ${lasting(age / 1000)} old.` : '';
+  const gone = e.status === 0 || e.status >= 500;
+  return el('li', {}, ...withCommands(e.words ?? 'This page failed: ' + e.message), old, ...gone ? otherPages(page.status) : []);
 }
 
 // exists reports whether a topic can be shown. Its problems can outlast it.
@@ -190,6 +211,7 @@ function troubledTopics() {
 function open(view) {
   page.view = views.includes(view) ? view : 'topics';
   document.body.dataset.view = page.view;
+  document.body.classList.add('outdated'); // until the poll below
   if (page.view !== 'topics') page.topics.events.stop();
   for (const v of views) {
     const on = v === page.view, tab = byID('tab-' + v);
@@ -248,6 +270,11 @@ function tools() {
   });
   addEventListener('click', ignoreSecondClick, { capture: true });
   addEventListener('keydown', ignoreHeldEnter, { capture: true });
+  addEventListener('click', ({ target }) => {
+    const details = target.closest('summary')?.parentElement;
+    if (details) requestAnimationFrame(() => reveal(details)); // once it is open
+  });
+  showTokenState(false);
   const theme = byID('theme');
   theme.value = localStorage.getItem('floe-theme') ?? '';
   const paint = () => { document.documentElement.dataset.theme = theme.value; };

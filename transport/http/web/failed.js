@@ -1,11 +1,11 @@
 // @ts-check
 // The selected topic's failed events: what floe failed lists, shows, replays and discards.
 
-import { isDenial, look } from './api.js';
+import { forgetDenials, look } from './api.js';
 import { called, el, plain, plural, whole } from './dom.js';
 import { eventRow } from './events.js';
 import { says, sendRemoval } from './send.js';
-import { element, errorText, parseCost, patch } from './view.js';
+import { element, errorText, parseCost, patch, reveal } from './view.js';
 
 /**
  * These are api.FailedFile and api.FailedList.
@@ -53,7 +53,7 @@ export class Failed {
     const state = this.#state;
     state.durable = durable;
     const possible = durable || problems || state.list?.files.length;
-    if (!possible || isDenial(state.error)) return;
+    if (!possible) return;
     state.polling ??= updateList(state).finally(() => { state.polling = undefined; });
     await state.polling;
     this.draw();
@@ -68,7 +68,8 @@ export class Failed {
     if (!durable && !list?.files.length) return patch(this.#files);
     if (!list) return patch(this.#files, el('h3', {}, 'Failed events'), note(error ? errorText(error) : 'Loading …'));
     const total = list.files.reduce((sum, file) => sum + file.events, 0);
-    patch(this.#files, el('h3', {}, 'Failed events ', el('span', { class: 'count' }, whole(total))),
+    const count = (list.missing.length ? 'at least ' : '') + whole(total);
+    patch(this.#files, el('h3', {}, 'Failed events ', el('span', { class: 'count' }, count)),
       ...list.files.map((file) => this.#item(file)),
       ...list.missing.map((m) => el('p', { class: 'warn' }, plain(`Node ${m.node} is left out: ${m.reason}.`))),
       total && !this.#page.editing ? note('Turn on “Make changes” to replay or discard them.') : null);
@@ -98,15 +99,19 @@ export class Failed {
     state.shown = file;
     this.#said.replaceChildren();
     this.#events.replaceChildren(note('Loading …'));
+    forgetDenials();
     try {
       const rows = await firstRows(file);
       const rest = rows.length < file.events ? ' “floe failed show” prints all.' : '';
       const count = note(`${rows.length} of ${plural(file.events, 'event')} for ${owner(file)}.${rest}`);
-      if (isWanted()) this.#events.replaceChildren(count, ...rows);
+      if (!isWanted()) return;
+      this.#events.replaceChildren(count, ...rows);
+      reveal(this.#events);
     } catch (error) {
       if (!isWanted()) return;
       this.#events.replaceChildren();
       says(this.#said, plain(errorText(error)), true);
+      reveal(this.#said);
       this.#page.refused(error);
     }
   }

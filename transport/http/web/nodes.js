@@ -75,7 +75,7 @@ function reportCells(r) {
  * @param {Status} status
  */
 function backlogs({ members, nodes, counters_hidden: hidden }) {
-  if (hidden) return card('Backlogs', el('p', {}, 'Your grant hides the counters and backlogs of whole nodes. Each topic shows its own.'));
+  if (hidden) return card('Backlogs', el('p', {}, 'Your grant hides these. Each topic shows its own backlog.'));
 
   const reports = nodes ?? [];
   const counted = new Set(reports.filter((r) => r.queues).map((r) => r.id));

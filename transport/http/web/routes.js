@@ -1,9 +1,9 @@
 // The route table, the MEID map, and where a message would go.
 
-import { isDenial, look } from './api.js';
+import { forgetDenials, look } from './api.js';
 import { byID, called, el, fill, plain, plural, rate, whole, write } from './dom.js';
 import { Rows, most } from './rows.js';
-import { matcher, patch } from './view.js';
+import { matcher, patch, reveal } from './view.js';
 
 export class Routes {
   constructor(page) {
@@ -14,15 +14,15 @@ export class Routes {
       label: 'Routes', height: (r) => this.height(r), columns: 'route',
       draw: (r) => [el('span', {}, r.mtype + ' ', el('span', { class: 'type' }, this.typeName(r))), cell(r.subid === '-1' ? 'none' : r.subid),
         r.sender ? addresses(r.sender) : el('span', { class: 'dim' }, 'any'), addresses(r.endpoints), el('span', { class: 'rate' }, rate(this.flow(r).rate))],
-      key: (r) => r.record, pick: (r) => { this.told(); this.trace(r); },
+      key: (r) => r.record, pick: (r) => { this.trace(r); this.tell('route-picked'); },
     });
     this.endpoints = new Rows(byID('endpoint-list'), {
       label: 'Endpoints', height: 30, columns: 'endpoint', draw: (e) => this.endpoint(e), key: (e) => e.name,
-      pick: () => this.told(),
+      pick: () => this.tell('endpoint-picked'),
     });
     this.meids = new Rows(byID('meid-list'), {
       label: 'MEIDs', height: 30, columns: 'meid', draw: (m) => [m.meid, m.owner].map(cell),
-      key: (m) => m.meid, pick: (m) => { this.told(); byID('trace').elements.meid.value = m.meid; this.forgetTrace(); },
+      key: (m) => m.meid, pick: (m) => { byID('trace').elements.meid.value = m.meid; this.forgetTrace(); this.tell('meid-picked'); },
     });
     new ResizeObserver(() => this.refill()).observe(byID('route-head'));
     byID('route-search').addEventListener('input', () => this.refill());
@@ -63,6 +63,12 @@ export class Routes {
     this.picked('route-picked', r && r.record + (messages === undefined ? '' : `: ${plural(messages, 'message')} of this type and sub id went through floe`));
     this.picked('meid-picked', m && `${m.meid} belongs to ${m.owner}`);
     this.picked('endpoint-picked', e && `${e.name}: ${whole(e.delivered)} delivered, ${whole(e.queued)} queued, ${whole(e.dropped)} dropped${e.dead ? '; unreachable, so groups skip it' : ''}`);
+  }
+
+  // tell shows the description of what the user has just chosen.
+  tell(id) {
+    this.told();
+    reveal(byID(id));
   }
 
   // tick shows new rates.
@@ -127,15 +133,31 @@ export class Routes {
   }
 
   // ask asks where a message would go.
-  ask() {
+  async ask() {
     const form = byID('trace'), query = {};
     for (const name of ['mtype', 'subid', 'meid', 'sender']) {
       const value = form.elements[name].value;
       if (value !== '' || name === 'mtype') query[name] = value;
     }
-    query.mtype = this.numbers?.get(query.mtype.trim().toUpperCase()) ?? query.mtype;
-    this.traced = query;
-    return this.retrace();
+    query.mtype = this.numbers?.get(query.mtype.trim().toUpperCase()) ?? query.mtype.trim();
+    const mistake = this.mistakeIn(query);
+    this.traced = mistake ? undefined : query;
+    if (mistake) patch(byID('traced'), el('p', { class: 'bad' }, mistake));
+
+    forgetDenials();
+    await this.retrace();
+    reveal(byID('traced'));
+  }
+
+  // mistakeIn describes what is wrong with the fields of a trace, if anything.
+  mistakeIn({ mtype, subid = '' }) {
+    if (subid !== '' && !isInt32(subid)) return 'The sub id must be a number, or empty for none.';
+    if (mtype === '') return 'Enter a message type, as a number or a name.';
+    if (isInt32(mtype)) return undefined;
+
+    const similar = [...this.numbers?.keys() ?? []].filter(matcher(mtype)).slice(0, shownNames);
+    const advice = similar.length ? `Similar names: ${similar.map(plain).join(', ')}.` : 'Enter a number, or choose a name from the list.';
+    return `There is no message type “${plain(mtype)}”. ${advice}`;
   }
 
   // retrace repeats the last trace, so that its answer follows the routes and their endpoints.
@@ -147,11 +169,15 @@ export class Routes {
       if (query === this.traced) patch(byID('traced'), ...found(data));
     } catch (e) {
       if (query !== this.traced) return;
-      if (isDenial(e) || e.status === 400) this.traced = undefined;
+      if (e.status === 400) this.traced = undefined;
       patch(byID('traced'), el('p', { class: 'bad' }, e.words));
     }
   }
 }
+
+const shownNames = 5; // of message types, for a mistyped one
+
+const isInt32 = (text) => /^-?\d+$/.test(text) && Number(text) === (Number(text) | 0);
 
 const pen = document.createElement('canvas').getContext('2d');
 const lineHeight = 19; // of .addresses in style.css

@@ -58,7 +58,10 @@ export async function readLines(path, query, signal, onLine) {
  * the node is back.
  * @param {string} cause
  */
-const ended = (cause) => new Refused(503, 'not_ready', `the stream ended at ${new Date().toTimeString().slice(0, 8)}, because ${cause}.`);
+function ended(cause) {
+  const time = new Date().toTimeString().slice(0, 8);
+  return new Refused(503, 'not_ready', `the stream ended at ${time}, because ${cause}.`);
+}
 
 /**
  * Returns the HTTP status that an error in a stream would have had in a response, as far as Refused tells them apart.

@@ -7,6 +7,7 @@ import { element, sleep } from './view.js';
 
 const probeMillis = 10000, retryMillis = 1000;
 
+const button = element('token', HTMLButtonElement);
 const dialog = element('token-dialog', HTMLDialogElement);
 const input = element('token-text', HTMLInputElement);
 const editing = element('edit', HTMLInputElement);
@@ -21,6 +22,12 @@ export function askForToken() {
   dialog.showModal();
 }
 
+/** @param {boolean} rejected whether the node has rejected the latest poll's credentials */
+export function showTokenState(rejected) {
+  const mark = rejected ? 'Token ✗' : 'Token ✓';
+  write(button, token() === '' ? 'Token …' : mark);
+}
+
 /** Reloads once the node serves the page. Before that, the browser would replace the page with an error. */
 async function reloadWhenServed() {
   const served = () => fetch(location.href, { cache: 'no-store', signal: AbortSignal.timeout(probeMillis) })
@@ -31,8 +38,6 @@ async function reloadWhenServed() {
 
 /** Makes the dialog work, and reports whether it has caused this load of the page. */
 export function tokenDialog() {
-  const button = element('token', HTMLButtonElement);
-  write(button, token() === '' ? 'Token …' : 'Token ✓');
   button.addEventListener('click', askForToken);
   dialog.addEventListener('close', () => {
     const text = input.value.trim();

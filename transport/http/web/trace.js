@@ -1,11 +1,11 @@
 // @ts-check
 // The trace of an event on the selected topic: a predicted one, or the next real one.
 
-import { isDenial, look } from './api.js';
+import { forgetDenials, look } from './api.js';
 import { el, plain, write } from './dom.js';
 import { linkKey } from './rates.js';
 import { readLines } from './stream.js';
-import { element, errorText, invalidCost, parseCost, patch } from './view.js';
+import { element, errorText, invalidCost, parseCost, patch, reveal } from './view.js';
 
 /**
  * @typedef {{topic: string, cost: number, why: string[], links: {to: string, remote?: string, passes: boolean}[],
@@ -71,8 +71,11 @@ export class Trace {
     this.select(topic);
     const { signal } = this.#request = new AbortController();
     this.#clear.hidden = false;
+    forgetDenials();
     try {
       await trace(topic, signal);
+      const filtered = this.#output.querySelector('.hop.warn');
+      if (filtered && !signal.aborted) reveal(filtered);
     } catch (error) {
       if (signal.aborted) return;
       this.#output.replaceChildren(el('p', { class: 'bad' }, plain(errorText(error))));
@@ -89,7 +92,6 @@ export class Trace {
       if (!signal.aborted) patch(this.#output, ...this.#show(data));
     } catch (error) {
       if (signal.aborted) return;
-      if (isDenial(error)) this.#predicted = undefined;
       patch(this.#output, el('p', { class: 'bad' }, plain(errorText(error))));
       this.#draw();
     }
@@ -126,8 +128,7 @@ export class Trace {
    * @param {Report} report
    */
   #show({ topic, cost, why, links, incoming = [] }) {
-    const lines = why.slice(0, shownLines)
-      .map((text) => el('p', { class: text.startsWith(' ') ? 'hop indented' : 'hop' }, plain(text.trimStart())));
+    const lines = why.slice(0, shownLines).map(hop);
     if (why.length > shownLines) lines.push(el('p', { class: 'note' }, `and ${why.length - shownLines} more lines`));
     /** @type {Hops} */
     const hops = new Map();
@@ -136,4 +137,15 @@ export class Trace {
     this.#draw(hops);
     return lines;
   }
+}
+
+/**
+ * Returns a line of a trace. One that says why a link filters the event stands out.
+ * @param {string} text
+ */
+function hop(text) {
+  const line = el('p', { class: 'hop' }, plain(text.trimStart()));
+  line.classList.toggle('indented', text.startsWith(' '));
+  line.classList.toggle('warn', text.includes(': filtered,'));
+  return line;
 }

@@ -43,7 +43,6 @@ export class FailedCounts {
   /** @type {Map<string, number>} */
   byTopic = new Map();
   #polling = false;
-  #denied = false;
   #possible = false;
 
   /**
@@ -53,7 +52,7 @@ export class FailedCounts {
   async poll(status) {
     this.#possible = mayHaveFailed(status);
     if (!this.#possible) this.byTopic.clear();
-    if (!this.#possible || this.#denied || this.#polling) return;
+    if (!this.#possible || this.#polling) return;
     this.#polling = true;
     try {
       /** @type {import('./failed.js').FailedList} */
@@ -64,7 +63,7 @@ export class FailedCounts {
         if (topic !== undefined) this.byTopic.set(topic, (this.byTopic.get(topic) ?? 0) + events);
       }
     } catch (error) {
-      this.#denied = isDenial(error);
+      if (isDenial(error)) this.byTopic.clear();
     } finally {
       this.#polling = false;
     }
