@@ -98,20 +98,38 @@ export class Clients {
 
   async refresh() {
     const request = ++this.#requests, text = this.#topic.value;
-    const filter = this.#page.topics.model.names.has(text) ? 'topic' : 'match';
+    const isTopic = this.#page.topics.model.names.has(text);
+    const pattern = text.endsWith('.') ? text + '>' : text;
     const query = {
-      [filter]: text, protocol: this.#protocol.value, sort: this.#sort.value, after: this.#cursors.at(-1),
+      ...isTopic ? { topic: text } : { match: pattern },
+      protocol: this.#protocol.value, sort: this.#sort.value, after: this.#cursors.at(-1),
     };
     try {
       const given = Object.fromEntries(Object.entries(query).filter(([, value]) => value));
       const { data } = await look('/v1/clients', { ...given, limit: pageSize });
-      if (request === this.#requests) this.#show(data);
+      if (request !== this.#requests) return;
+
+      const pageIsGone = !data.clients.length || data.total <= pageSize * (this.#cursors.length - 1);
+      if (pageIsGone && this.#cursors.length > 1) this.#turn(this.#cursors.slice(0, -1));
+      else this.#show(data);
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
       if (request !== this.#requests) return;
-      this.#show({ clients: [], total: 0, protocols: {}, next: '', missing: [] });
-      patch(this.#list, el('p', { class: 'bad' }, plain(error.words)));
+      const badPattern = error.status === 400 && error.message.includes('"match"');
+      const mistake = `“${text}” is neither a topic nor a pattern such as orders.* or plant.>`;
+      this.#showError(badPattern ? mistake : error.words);
     }
+  }
+
+  /**
+   * Replaces the list and its counts, which are unknown.
+   * @param {string} text
+   */
+  #showError(text) {
+    this.#previousButton.disabled = this.#cursors.length === 1;
+    this.#nextButton.disabled = true;
+    for (const id of ['client-page', 'client-count']) write(element(id, HTMLElement), '');
+    patch(this.#list, el('p', { class: 'bad' }, plain(text)));
   }
 
   /** @param {Listing} listing */
@@ -122,7 +140,7 @@ export class Clients {
     this.#nextButton.disabled = !next;
     const pages = Math.max(this.#cursors.length, Math.ceil(total / pageSize));
     write(element('client-page', HTMLElement), `Page ${whole(this.#cursors.length)} of ${whole(pages)}`);
-    write(element('client-count', HTMLElement), countText(listing));
+    write(element('client-count', HTMLElement), (listing.missing.length ? 'at least ' : '') + countText(listing));
     const heads = ['Client', 'Protocol', 'Node', 'Address', 'Principal', 'Subscriptions', 'Publishes', 'Receives',
       'Backlog', 'Dropped', 'Connected', ...editing ? ['Action'] : []];
     const listed = editing ? clients : mergeApplications(clients); // a disconnect needs one connection
@@ -181,6 +199,7 @@ function mergeApplications(clients) {
       ...c, id: plural(all.length, 'connection'), kind: 'connection', node: distinct((one) => one.node),
       address: distinct((one) => one.address.replace(/:\d+$/, '')),
       principal: all.find((one) => one.principal)?.principal ?? '',
+      counters_hidden: all.some((one) => one.counters_hidden),
       dropped: sum((one) => one.dropped), backlog: sum((one) => one.backlog),
       backlog_bytes: sum((one) => one.backlog_bytes),
       publish_rate: sum((one) => one.publish_rate), deliver_rate: sum((one) => one.deliver_rate),
