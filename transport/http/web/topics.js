@@ -7,6 +7,7 @@ import { amount, byID, bytes, called, dateAndTime, el, fill, lasting, plain, plu
 import { Events } from './events.js';
 import { Failed } from './failed.js';
 import { Graph, modelOf } from './graph.js';
+import { Names } from './names.js';
 import { Rows } from './rows.js';
 import { destroyButton, linkForm, unlink } from './change.js';
 import { Trace } from './trace.js';
@@ -39,7 +40,7 @@ export class Topics {
 
   row(name) {
     const f = this.page.rates.topic(name);
-    return [this.model.names.has(name) ? called(name) : el('del', {}, called(name)), mark(f, this.failedEvents(name), this.troubled.has(name)), el('span', { class: 'rate' }, this.page.rates.flowText(name))];
+    return [this.model.names.has(name) ? this.names.draw(name) : el('del', {}, called(name)), mark(f, this.failedEvents(name), this.troubled.has(name)), el('span', { class: 'rate' }, this.page.rates.flowText(name))];
   }
 
   failedEvents(name) { return this.page.failedCounts.byTopic.get(name) ?? 0; }
@@ -50,6 +51,7 @@ export class Topics {
   take(graph) {
     if (!this.own && graph.topics.length > sortedByName) byID('topic-order').value = 'rate';
     const before = this.basis();
+    if (graph !== this.own) this.names = new Names(graph.topics.map((t) => t.name));
     this.own = graph;
     const exists = (name) => graph.topics.some((t) => t.name === name);
     this.model = modelOf(graph, this.incoming.filter((l) => exists(l.to)));
