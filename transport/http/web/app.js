@@ -95,7 +95,7 @@ async function ask(awaited) {
     forgetDenials();
   }
   const start = performance.now();
-  let status, failed;
+  let status, view, failed; // view is set once the requests that all views share have succeeded
   try {
     status = await readStatus();
     page.status = status;
@@ -106,7 +106,7 @@ async function ask(awaited) {
     await graphReading.repeat(status.applied_index, awaited, readGraph);
     page.failedCounts.poll(status); // the next turn shows the result
     await figures();
-    const view = page.view;
+    view = page.view;
     await inSight(awaited);
     readAt.set(view, start);
     byID('main').hidden = false;
@@ -114,6 +114,7 @@ async function ask(awaited) {
   } catch (e) {
     if (!(e instanceof Refused)) console.error(e);
     failed = e;
+    if (isDenial(e) && !view) forgetTroubles();
     if (e.status === 401 || isDenial(e) && !status) forgetAll();
     else if (isDenial(e) && page.view !== 'nodes') readAt.delete(page.view); // the nodes need only the status
     byID('main').hidden = !readAt.has(page.view);
@@ -126,6 +127,12 @@ async function ask(awaited) {
   }
   if (status || isDenial(failed)) showTokenState(failed?.status === 401);
   document.body.classList.toggle('outdated', readAt.get(page.view) !== start);
+}
+
+// forgetTroubles drops the counts of the topics that the banner links to.
+function forgetTroubles() {
+  page.rates.topics.clear();
+  page.failedCounts.byTopic.clear();
 }
 
 // forgetAll takes out of sight what the token could read earlier.
@@ -173,9 +180,8 @@ function head(s) {
 function problems(all, e) {
   const topics = new Map(topicProblems(page.status).map((f) => [f.text, f.topic]));
   const line = (text) => el('li', {}, ...exists(topics.get(text)) ? [topicLink(topics.get(text), showTopic), ' · '] : [], ...withCommands(text));
-  const mayCount = page.status && !isDenial(e); // otherwise the counts are what the token could read earlier
-  const counted = mayCount ? page.failedCounts.covered(page.status) : new Set();
-  const lines = [...e ? [failure(e)] : [], ...mayCount ? troubledTopics() : [], ...all.filter((text) => !counted.has(text)).map(line)];
+  const counted = page.failedCounts.covered(page.status);
+  const lines = [...e ? [failure(e)] : [], ...page.status ? troubledTopics() : [], ...all.filter((text) => !counted.has(text)).map(line)];
   const box = byID('problems');
   const warnings = page.status?.warnings?.length ?? 0;
   write(byID('tab-nodes').querySelector('.tag'), warnings ? plural(warnings, 'warning') : '');
