@@ -38,6 +38,8 @@ type Command struct {
 	// Automatic marks a change that a node makes from its own configuration. It does not stand in the way of a restore.
 	// It is ignored below [Version7].
 	Automatic bool
+	// Scope, if not empty, is that of a plan. The command is refused with [ErrChanged] if it would do more. It needs [Version13].
+	Scope Scope
 	// Time is the proposer's clock in Unix nanoseconds. It is for display only.
 	Time int64
 	// From identifies the client by protocol adapter and address. It is for display only.
@@ -79,6 +81,7 @@ type envelope struct {
 	Authority uint64  `codec:"u,omitempty"`
 	Automatic bool    `codec:"m,omitempty"`
 	Author    *Author `codec:"w,omitempty"`
+	Scope     Scope   `codec:"s,omitempty"`
 }
 
 // handle sorts map keys and distinguishes byte slices from strings, so that equal values have equal encodings.
@@ -111,6 +114,7 @@ func (c Command) Encode() ([]byte, error) {
 	enc.Reset(&buf)
 	e := envelope{Base: c.Base, Repeat: c.Repeat, Time: c.Time, From: c.From, Authority: c.Authority, Automatic: c.Automatic}
 	e.Author = c.Author
+	e.Scope = c.Scope
 	if c.Request != (RequestID{}) {
 		e.Request = c.Request[:]
 	}
@@ -244,6 +248,7 @@ func DecodeCommand(b []byte) (Command, error) {
 	}
 	c := Command{Base: e.Base, Repeat: e.Repeat, Time: e.Time, From: e.From, Authority: e.Authority, Automatic: e.Automatic}
 	c.Author = e.Author
+	c.Scope = e.Scope
 	if len(e.Request) != 0 && copy(c.Request[:], e.Request) != len(c.Request) {
 		return Command{}, fmt.Errorf("%w: request id of %d bytes", ErrCommand, len(e.Request))
 	}

@@ -112,6 +112,7 @@ const (
 	// Version13 is the cluster version of v0.16.0. It adds:
 	//   - [Policy.Latest] and [View.LatestPeriods], and the streams on which nodes copy such values
 	//   - [View.AccessSource]
+	//   - [Command.Scope]
 	//   - Slice definitions whose names and choices no longer count towards [MaxSliceBytes]
 	//   - Slice with macro parameters, arithmetic in #if or an unscoped enumerator as a number; the node that receives a load checks this
 	Version13 = 13

@@ -13,8 +13,8 @@ import (
 const (
 	// ErrNoRevert means that the history is insufficient to reconstruct the earlier state.
 	ErrNoRevert topics.Kind = "can't be brought back"
-	// ErrChanged means that the graph or routes changed after the revert was computed, or that the request named by
-	// [Command.After] has not succeeded.
+	// ErrChanged means that the graph or routes changed after the revert was computed, that the request named by
+	// [Command.After] has not succeeded, or that a command exceeds its [Scope].
 	ErrChanged topics.Kind = "changed meanwhile"
 )
 

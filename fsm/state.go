@@ -186,6 +186,12 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 	if err != nil {
 		return Result{}, err
 	}
+	if result.Refused == nil {
+		if exceeded := c.Scope.Check(c.Op, &d.View, &work.View); exceeded != nil {
+			result = Result{Refused: refusal(exceeded)}
+		}
+	}
+
 	result.Index = index
 	if result.Refused == nil {
 		work.UserChanges = d.UserChanges

@@ -187,6 +187,7 @@ func (s *backupService) planRestore(ctx context.Context, r *http.Request) (api.P
 	before := req.Target
 	out := s.planner.harm(ctx, before, after, nil)
 	out.Changes = s.planner.transition(ctx, before, after).Changes()
+	out.Scope = string(fsm.ScopeOf(req.commit, before, after))
 	out.Access = req.Access(after)
 	if alreadyServes := req.header.ClusterID == before.ClusterID && !before.Distribution.Standby; searches && !alreadyServes {
 		out.Takeover = req.Takeover(after)
@@ -207,6 +208,9 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 	s.searchOriginal(ctx, &req)
 	after, err := s.preview(req)
 	if err != nil {
+		return api.Restored{}, err
+	}
+	if err := fsm.ScopeIn(ctx).Check(req.commit, req.Target, after); err != nil {
 		return api.Restored{}, err
 	}
 	takeover := req.Takeover(after)

@@ -166,6 +166,7 @@ func (s *grantService) change(ctx context.Context, r *http.Request, who string, 
 		out.Unsubscribed, out.Discarded = lostSubscriptions(ctx, t)
 		out.Removed, out.Added = grantDiff(t, who)
 		out.Widens = gainsText(t)
+		out.Scope = string(fsm.ScopeOf(op, v, t.After))
 		out.Warnings = imports.Warnings()
 		if who != "" { // a change of the access default lists the clients themselves
 			out.Warnings = append(out.Warnings, s.suspensionWarnings(ctx, t)...)

@@ -175,5 +175,8 @@ func checkHeaders(h http.Header) error {
 			return errorf(api.BadRequest, "%s is %q, not an index", indexHeader, all[0])
 		}
 	}
+	if all := h.Values(scopeHeader); len(all) > 0 && !fsm.Scope(all[0]).Valid() {
+		return errorf(api.BadRequest, "%s is %.40q, not the scope of a plan", scopeHeader, all[0])
+	}
 	return nil
 }

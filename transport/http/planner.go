@@ -104,6 +104,7 @@ func (p *planner) preview(ctx context.Context, op fsm.Op) (api.Plan, error) {
 	}
 	out := p.harm(ctx, v, t.After, op)
 	out.Changes = t.Changes()
+	out.Scope = string(fsm.ScopeOf(op, v, t.After))
 	return out, nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/web"
 	"floe/transport/internal/httpguard"
@@ -133,7 +134,11 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 		deadline := time.Now().Add(requestTimeout(r) + bodyTimeout)
 		_ = http.NewResponseController(w).SetReadDeadline(deadline) // httptest's recorder has no deadlines
 	}
-	r = r.WithContext(context.WithValue(r.Context(), requestInfoKey{}, info))
+	ctx := context.WithValue(r.Context(), requestInfoKey{}, info)
+	if scope := r.Header.Get(scopeHeader); scope != "" {
+		ctx = fsm.WithScope(ctx, fsm.Scope(scope))
+	}
+	r = r.WithContext(ctx)
 	err = rt.serveOnce(e, w, r)
 	if e.audited && !errors.Is(err, errRepeated) {
 		rt.audit.Info("call", append([]any{"from", source(r), "call", e.pattern}, info.auditFields(err)...)...)

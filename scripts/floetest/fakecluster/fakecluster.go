@@ -80,7 +80,12 @@ func (c *Cluster) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Resu
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	return c.commit(fsm.Command{Op: op, Authority: c.View().AuthorityIn(ctx)})
+
+	command := fsm.Command{Op: op, Authority: c.View().AuthorityIn(ctx)}
+	if c.View().ChecksScopes() {
+		command.Scope = fsm.ScopeIn(ctx)
+	}
+	return c.commit(command)
 }
 
 // ProposeEach proposes only the first of ops, as a real cluster may.

@@ -24,6 +24,8 @@ type GrantChanged struct {
 	// are too many to list.
 	Unsubscribed []Change `json:"unsubscribed"`
 	Cut          bool     `json:"cut,omitempty"`
+	// Scope is set for a dry run; see [Plan].
+	Scope string `json:"scope,omitempty"`
 	// Discarded counts the queued events of those subscriptions by topic, as far as there was time.
 	Discarded []Discarded `json:"discarded,omitempty"`
 	// Links lists up to 100 existing links over which the principal still receives events of topics that it may not

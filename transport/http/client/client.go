@@ -101,6 +101,7 @@ type Client struct {
 	http                   *http.Client
 	answerLimit, lineLimit int
 	plan                   *api.Plan     // if set, changes are only planned; see Plan
+	scope                  string        // if set, it limits changes; see Within
 	first                  *atomic.Int64 // index of the address at which calls start; shared with the copies that Plan makes
 	// stayUntil is the time until which events may go to a draining node first, or nil. It is shared like first.
 	stayUntil *atomic.Pointer[time.Time]
@@ -314,6 +315,9 @@ func (c *Client) build(ctx context.Context, address string, r request) (*http.Re
 	maps.Copy(req.Header, r.header)
 	if r.undo != "" {
 		req.Header.Set(undoHeader, r.undo)
+	}
+	if c.scope != "" && r.change {
+		req.Header.Set("Floe-Scope", c.scope)
 	}
 	if size > 0 {
 		req.ContentLength = size

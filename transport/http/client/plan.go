@@ -17,6 +17,14 @@ func (c *Client) Plan(change func(*Client) error) (api.Plan, error) {
 	return *planning.plan, err
 }
 
+// Within returns a client whose changes fail with [api.Changed] if they would do more than the plan with that scope. The
+// empty scope, which an older node's plan has, sets no limit.
+func (c *Client) Within(scope string) *Client {
+	limited := *c
+	limited.scope = scope
+	return &limited
+}
+
 // requestPlan sends the change r to the path of its plan. A node that lacks that path cannot mistake it for the change.
 func (c *Client) requestPlan(ctx context.Context, r request) error {
 	r.path += "/plan"

@@ -45,7 +45,7 @@ func restoreAsPlanned(ctx context.Context, s *command.Session, c *command.Call, 
 	options := restoreOptions(c)
 	options.Standby = options.Standby || original != ""
 	options.Takeover = c.Bool("take-over") || takesOver(plan.Takeover) // then the user has agreed on a terminal
-	restored, err := s.Client.RestoreWith(ctx, file.open, int64(len(file.data)), options)
+	restored, err := s.Agreed(c, plan.Scope).RestoreWith(ctx, file.open, int64(len(file.data)), options)
 	if restored.Takeover != nil && original != "" {
 		restored.Takeover.Original = original
 	}

@@ -16,6 +16,7 @@ type Call struct {
 	// Instances[i] is the INSTANCE/ prefix of argument i, if it names another cluster. Only the shell sets it.
 	Instances []string
 
+	confirmed         bool // the user has agreed to a question
 	wideningConfirmed bool // see Preview.Widens
 }
 

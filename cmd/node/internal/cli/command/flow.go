@@ -11,6 +11,7 @@ import (
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 // A command that removes or opens something plans all its arguments, shows one plan, asks at most once, and only then
@@ -92,6 +93,15 @@ func (s *Session) Asks(c *Call) bool {
 	return console.IsTerminal(s.In) && c.Flags.Lookup("yes") != nil && !c.Bool("yes")
 }
 
+// Agreed returns the client for a change whose plan has that scope. If the user has answered a question, the node refuses
+// to do more than the plan showed.
+func (s *Session) Agreed(c *Call, scope string) *client.Client {
+	if !c.confirmed {
+		return s.Client
+	}
+	return s.Client.Within(scope)
+}
+
 // RunFlow previews a change, obtains the consent that it needs, and commits it. A dry run ends after the preview.
 func (s *Session) RunFlow(c *Call, f Flow) error {
 	if !c.DryRun() && !s.Asks(c) && !f.AlwaysPlans {
@@ -142,6 +152,7 @@ func (s *Session) ObtainConsent(c *Call, p Preview) error {
 	if !s.Confirm("continue?") {
 		return ErrNotConfirmed
 	}
+	c.confirmed = true
 	c.wideningConfirmed = p.Widens
 	return nil
 }

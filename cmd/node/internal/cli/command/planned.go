@@ -17,7 +17,8 @@ import (
 // RemovalFlow removes named things, each with a request whose response reports what it has discarded.
 func (s *Session) RemovalFlow(c *Call, names []string, remove func(to *client.Client, name string) error) Flow {
 	refused := map[string]bool{} // the user has not seen a plan for these
-	var all api.Plan             // stays empty unless the user is at a terminal
+	scopes := map[string]string{}
+	var all api.Plan // stays empty unless the user is at a terminal
 	plan := func() (Preview, error) {
 		var plans []api.Plan
 		planned, asks := map[string]bool{}, false
@@ -28,6 +29,7 @@ func (s *Session) RemovalFlow(c *Call, names []string, remove func(to *client.Cl
 			planned[name] = true
 			plan, err := s.Client.Plan(func(to *client.Client) error { return remove(to, name) })
 			refused[name] = err != nil
+			scopes[name] = plan.Scope
 			asks = asks || plan.NeedsConsent()
 			plans = append(plans, plan)
 			return err
@@ -43,7 +45,7 @@ func (s *Session) RemovalFlow(c *Call, names []string, remove func(to *client.Cl
 			if refused[name] {
 				return nil
 			}
-			return remove(s.Client, name)
+			return remove(s.Agreed(c, scopes[name]), name)
 		})
 		if err == nil && !shown {
 			s.OnStderr().PrintChanges(all.Changes, nil, nil, all.Losses)
@@ -73,14 +75,14 @@ func joinPlans(plans []api.Plan) api.Plan {
 
 // RequestFlow makes one request, whose consequences only its plan reports. lines describe the change itself.
 func (s *Session) RequestFlow(c *Call, request func(*client.Client) error, lines ...string) Flow {
-	var warnings []string
+	var planned api.Plan
 	plan := func() (Preview, error) {
 		plan, err := s.Client.Plan(request)
 		failed, _ := errors.AsType[*api.Error](err)
 		if refused := failed != nil && failed.Kind.Exit() == api.ExitRefused; refused && !c.DryRun() && !s.Asks(c) {
 			return Preview{}, nil // the change gets the same refusal, and an audit line
 		}
-		warnings = plan.Warnings
+		planned = plan
 		return Preview{Value: plan, Consent: AskIf(plan.NeedsConsent()), Widens: plan.Refusal != "", Show: func(s *Session) {
 			s.PrintEach("%s", lines)
 			s.printPlan(plan)
@@ -88,9 +90,9 @@ func (s *Session) RequestFlow(c *Call, request func(*client.Client) error, lines
 		}}, err
 	}
 	commit := func(shown bool) error {
-		err := request(s.Client)
+		err := request(s.Agreed(c, planned.Scope))
 		if err == nil && !shown {
-			s.PrintWarnings(warnings)
+			s.PrintWarnings(planned.Warnings)
 		}
 		return err
 	}

@@ -96,7 +96,7 @@ func addAccessFlags(f *pflag.FlagSet) {
 
 // accessFlow changes access, and prints its effects after done. It needs consent if its plan does, or if risky says so.
 // Both functions may be nil.
-func accessFlow(s *command.Session, c *command.Call, change func(check bool) (api.GrantChanged, error),
+func accessFlow(s *command.Session, c *command.Call, change func(to *client.Client, check bool) (api.GrantChanged, error),
 	risky func(api.GrantChanged) bool, done func(api.GrantChanged)) command.Flow {
 	report := func(changed api.GrantChanged) error {
 		return s.Print(changed, func() {
@@ -111,8 +111,10 @@ func accessFlow(s *command.Session, c *command.Call, change func(check bool) (ap
 			}
 		})
 	}
+	var scope string
 	plan := func() (command.Preview, error) {
-		would, err := change(true)
+		would, err := change(s.Client, true)
+		scope = would.Scope
 		isRisky := risky != nil && risky(would)
 		widens := would.Refusal != ""
 		return command.Preview{
@@ -126,7 +128,7 @@ func accessFlow(s *command.Session, c *command.Call, change func(check bool) (ap
 		}, err
 	}
 	commit := func(bool) error {
-		changed, err := change(false)
+		changed, err := change(s.Agreed(c, scope), false)
 		if err != nil {
 			return err
 		}
@@ -167,14 +169,14 @@ func warnOfAccess(s *command.Session, changed api.GrantChanged) {
 }
 
 func runAccessGrant(ctx context.Context, s *command.Session, c *command.Call) error {
-	return s.RunFlow(c, accessFlow(s, c, func(check bool) (api.GrantChanged, error) {
-		return s.Client.SetGrant(ctx, api.Grant{Who: c.Args[0], Permissions: permissionsOf(c)}, check)
+	return s.RunFlow(c, accessFlow(s, c, func(to *client.Client, check bool) (api.GrantChanged, error) {
+		return to.SetGrant(ctx, api.Grant{Who: c.Args[0], Permissions: permissionsOf(c)}, check)
 	}, nil, nil))
 }
 
 func runAccessRevoke(ctx context.Context, s *command.Session, c *command.Call) error {
-	revoke := func(check bool) (api.GrantChanged, error) {
-		return s.Client.RevokeGrantWith(ctx, c.Args[0], check, client.RemovalOptions{AllowWidening: c.AllowsWidening()})
+	revoke := func(to *client.Client, check bool) (api.GrantChanged, error) {
+		return to.RevokeGrantWith(ctx, c.Args[0], check, client.RemovalOptions{AllowWidening: c.AllowsWidening()})
 	}
 	return s.RunFlow(c, accessFlow(s, c, revoke, nil, func(changed api.GrantChanged) {
 		if policy, _ := s.Client.AccessPolicy(ctx); policy.Default == "deny" && changed.Widens == "" {
@@ -199,8 +201,10 @@ func runAccessDefault(ctx context.Context, s *command.Session, c *command.Call) 
 	if !slices.Contains(accessDefaults, value) {
 		return command.Usagef("the access default %q must be allow or deny", value)
 	}
-	err := s.RunFlow(c, accessFlow(s, c, func(check bool) (api.GrantChanged, error) { return s.Client.SetAccessDefault(ctx, value, check) },
-		endsAccess, nil))
+	set := func(to *client.Client, check bool) (api.GrantChanged, error) {
+		return to.SetAccessDefault(ctx, value, check)
+	}
+	err := s.RunFlow(c, accessFlow(s, c, set, endsAccess, nil))
 	if err == nil && !s.JSON && !c.DryRun() {
 		s.Linef("the access default is %s", value)
 	}

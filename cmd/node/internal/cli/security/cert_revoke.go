@@ -15,6 +15,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/certs"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 func runCertRevoke(ctx context.Context, s *command.Session, c *command.Call) error {
@@ -85,8 +86,8 @@ func revokeByName(ctx context.Context, s *command.Session, c *command.Call, name
 	if warning := cutOffWarning(plan.IssuedBefore, asked, time.Now()); warning != "" {
 		console.Fprintf(s.Err, "warning: %s\n", warning)
 	}
-	revoke := func(check bool) (api.GrantChanged, error) {
-		return s.Client.RevokeCertificate(ctx, api.Revocation{ID: who}, check)
+	revoke := func(to *client.Client, check bool) (api.GrantChanged, error) {
+		return to.RevokeCertificate(ctx, api.Revocation{ID: who}, check)
 	}
 	alwaysRisky := func(api.GrantChanged) bool { return true } // no plan can list the certificates that are not installed yet
 	err = s.RunFlow(c, accessFlow(s, c, revoke, alwaysRisky, func(changed api.GrantChanged) {
@@ -162,7 +163,9 @@ func revocationOf(arg string) (api.Revocation, error) {
 }
 
 func revocationFlow(ctx context.Context, s *command.Session, c *command.Call, r api.Revocation) command.Flow {
-	revoke := func(check bool) (api.GrantChanged, error) { return s.Client.RevokeCertificate(ctx, r, check) }
+	revoke := func(to *client.Client, check bool) (api.GrantChanged, error) {
+		return to.RevokeCertificate(ctx, r, check)
+	}
 	return accessFlow(s, c, revoke, endsAccess, func(changed api.GrantChanged) {
 		s.Linef("revoked the certificate %s", strings.TrimSuffix(r.ID+" of "+changed.Who, " of "))
 	})
