@@ -1,7 +1,6 @@
 // What changes topics and links. It is shown once "Make changes" is on; what
 // somebody may do is up to the node, whose answer is told in words.
 
-import { call, Refused } from './api.js';
 import { byID, el, plain } from './dom.js';
 import { confirmRemoval } from './plan.js';
 import { says, send, sendRemoval } from './send.js';
@@ -11,17 +10,32 @@ import { invalidCost, parseCost } from './view.js';
 // erase the next name, or let a second Enter create the topic with the empty name.
 export function createForm(page) {
   const form = byID('create');
+  let opened; // the topic that this form selected last
   form.addEventListener('submit', async (e) => {
     e.preventDefault();
     const name = form.elements.name.value;
     form.elements.name.select();
     const done = () => `Topic “${plain(name)}” created.`;
-    if (await send(page, form.querySelector('.said'), { method: 'POST', path: '/v1/topics', body: { name }, done })) {
-      page.topics.select(name);
-      await page.polled;
-      if (page.topics.selected === name) page.topics.list.choose(name, true);
-    }
+    const selected = page.topics.selected;
+    const created = await send(page, form.querySelector('.said'), { method: 'POST', path: '/v1/topics', body: { name }, done });
+    const userMovedOn = page.topics.selected !== selected && page.topics.selected !== opened;
+    if (!created || userMovedOn) return;
+
+    opened = name;
+    page.topics.select(name);
+    await page.polled;
+    if (page.topics.selected === name) page.topics.list.choose(name, true);
   });
+}
+
+let linked; // the link that the link form reported last
+
+// withdrawLinked removes the link form's report once its link has gone, or has another cost. It takes all links of two polls.
+export function withdrawLinked(before, now) {
+  if (!linked) return;
+  const isLinked = (l) => l.from === linked.from && l.to === linked.to && l.cost === linked.cost;
+  if (!before.some(isLinked) || now.some(isLinked)) return;
+  for (const report of document.querySelectorAll('#link .outcome:has(.good)')) report.remove();
 }
 
 // linkForm is a form that links a topic to others.
@@ -51,7 +65,11 @@ export function linkForm(from, page) {
     if (n === undefined) return says(said, invalidCost, true);
     const link = { from, to: to.value, at: at.value || undefined, messages: messages.checked, replace: replace.checked };
     if (cost.value.trim()) link.cost = n; // without one, a link that moves keeps its own
-    send(page, said, { method: 'POST', path: '/v1/links', body: link, done: () => `Linked to “${plain(link.to)}”.` });
+    const done = (result) => {
+      linked = result;
+      return `Linked to “${plain(link.to)}”, cost ${result.cost}.`;
+    };
+    send(page, said, { method: 'POST', path: '/v1/links', body: link, done });
   });
   return form;
 }
@@ -67,18 +85,11 @@ export function unlink(l, page, said) {
 export function destroyButton(name, page, said) {
   const onclick = async () => {
     const question = `Destroy the topic “${plain(name)}”?`, path = '/v1/topics', query = { name };
-    const ask = () => confirmRemoval(question, path, query).catch((e) => {
+    const confirm = () => confirmRemoval(question, path, query).catch((e) => {
       if (e.kind !== 'in_use') throw e;
       query.force = '1';
       return confirmRemoval(`${question}\n${plain(e.words)}.\nOK forces it. The route stays, and its messages are lost.`, path, query);
     });
-    const currentID = async () => (await call('GET', path, { name })).data.id;
-    const confirm = async () => {
-      const id = await currentID();
-      if (!await ask()) return false;
-      if (id === await currentID()) return true;
-      throw new Refused(409, 'changed_meanwhile', 'the topic was replaced while the question was open, so nothing was destroyed.');
-    };
     const done = () => `Topic “${plain(name)}” destroyed.`;
     const destroyed = await sendRemoval(page, said, { method: 'DELETE', path, query, confirm, done });
     if (destroyed && page.topics.selected === name) page.topics.select(undefined);

@@ -3,6 +3,7 @@
 
 import { call } from './api.js';
 import { byID, el, fill, plain, plural } from './dom.js';
+import { Newest } from './newest.js';
 import { says, send } from './send.js';
 
 const shownMost = 500; // lines of a comparison that are shown
@@ -10,9 +11,31 @@ const shownMost = 500; // lines of a comparison that are shown
 export function loadForm(page) {
   const form = byID('load'), { text, file, compare, load } = form.elements, said = form.querySelector('.said');
   let compared; // the text and the version it was compared with
-  const forget = () => { compared = undefined; load.disabled = true; };
-  text.addEventListener('input', forget);
-  file.addEventListener('change', async () => { if (file.files[0]) { text.value = await file.files[0].text(); forget(); } });
+  const requests = new Newest();
+  const forget = () => {
+    requests.cancel();
+    compared = undefined;
+    load.disabled = true;
+    compare.disabled = false;
+  };
+  text.addEventListener('input', () => { forget(); fill(said); });
+
+  file.addEventListener('change', async () => {
+    const [chosen] = file.files;
+    if (!chosen) return;
+    file.value = ''; // otherwise a second choice of the same file is no change
+    forget();
+    compare.disabled = true;
+    fill(said);
+    try {
+      text.value = await requests.only(chosen.text());
+      fill(said, el('p', { class: 'note' }, `Read “${plain(chosen.name)}”. Choose it again after an edit.`));
+    } catch (e) {
+      says(said, `“${plain(chosen.name)}” can’t be read: ${plain(e.message)}`, true);
+    } finally {
+      compare.disabled = false;
+    }
+  });
 
   form.addEventListener('submit', async (e) => {
     e.preventDefault();
@@ -20,9 +43,9 @@ export function loadForm(page) {
     compare.disabled = true;
     try {
       const body = text.value;
-      const checked = (await call('POST', '/v1/routes/check', {}, body)).data;
+      const checked = (await requests.only(call('POST', '/v1/routes/check', {}, body))).data;
       if (!checked.ok) return fill(said, el('p', { class: 'bad' }, 'This can’t be loaded.'), findings(checked.findings));
-      const diff = (await call('POST', '/v1/routes/diff', {}, body)).data;
+      const diff = (await requests.only(call('POST', '/v1/routes/diff', {}, body))).data;
       const n = diff.added.length + diff.removed.length;
       fill(said, el('p', {}, n ? `Against version ${diff.version}: ${plural(diff.removed.length, 'record')} removed, ${plural(diff.added.length, 'record')} added.` : 'Nothing would change.'), findings(checked.findings),
         diff.warning ? el('p', { class: 'warn' }, 'Warning: ' + plain(diff.warning)) : null, changes(diff));

@@ -21,7 +21,12 @@ import { plain, plural } from './dom.js';
 /** @param {Discarded} d */
 function backlog(d) {
   const events = plural(d.events, d.durable ? 'durable event' : 'queued event');
-  return `${d.uncounted_nodes ? 'at least ' : ''}${events} of “${plain(d.topic)}”`;
+  const topic = `“${plain(d.topic)}”`;
+  if (!d.uncounted_nodes) return `${events} of ${topic}`;
+
+  const nodes = `${d.uncounted_nodes.length === 1 ? 'node' : 'nodes'} ${plain(d.uncounted_nodes.join(', '))}`;
+  if (!d.events) return `an unknown number of ${d.durable ? 'durable' : 'queued'} events of ${topic}, on ${nodes}`;
+  return `${events} of ${topic}, and an unknown number on ${nodes}`;
 }
 
 /**
@@ -42,12 +47,16 @@ export function outcome(result) {
 /**
  * Describes the subscribers and backlogs that go, and the warnings, one to a line.
  * @param {Plan} plan
+ * @param {Change[]} listed The changes that are shown beside these lines.
  */
-export function consequences(plan) {
+export function consequences(plan, listed = []) {
+  const unlinked = new Set(listed.filter((c) => c.op === 'unlink').map((c) => JSON.stringify([c.from, c.to])));
   const lines = [];
   for (const loss of plan.losses ?? []) {
     const topic = `“${plain(loss.topic)}”`, d = loss.discarded;
-    for (const to of loss.links ?? []) lines.push(`− link ${topic} to “${plain(to)}”`);
+    for (const to of loss.links ?? []) {
+      if (!unlinked.has(JSON.stringify([loss.topic, to]))) lines.push(`− link ${topic} to “${plain(to)}”`);
+    }
     for (const name of loss.subscribers ?? []) lines.push(`− subscriber “${plain(name)}” of ${topic}`);
     if (loss.connected) lines.push(`− ${plural(loss.connected, 'NATS or HTTP subscriber')} of ${topic}`);
     if (d) lines.push(`− ${d.set_aside ? 'backlog, set aside' : 'backlog'}: ${backlog(d)}`);
@@ -68,9 +77,11 @@ export function groupLine(c) {
 
 /**
  * Asks a question about a DELETE request, and shows its plan. It throws if the node refuses the plan.
+ * If the user agrees, it returns the plan's scope.
  * @param {string} question
  * @param {string} path
  * @param {Record<string, string | undefined>} query
+ * @returns {Promise<false | {scope?: string}>}
  */
 export async function confirmRemoval(question, path, query) {
   const { data } = await call('DELETE', path + '/plan', query);
@@ -79,5 +90,5 @@ export async function confirmRemoval(question, path, query) {
   const links = changes.filter((c) => c.op === 'unlink').map((c) => `− link “${plain(c.from)}” to “${plain(c.to)}”`);
   const groups = changes.filter((c) => c.group).map(groupLine);
   // A browser cuts a long question short, so the links come after the losses and warnings.
-  return confirm([question, ...groups, ...consequences(data), ...links].join('\n'));
+  return confirm([question, ...groups, ...consequences(data), ...links].join('\n')) && { scope: data.scope };
 }

@@ -4,6 +4,7 @@
 import { call } from './api.js';
 import { byID, el, fill, plain, plural } from './dom.js';
 import { changes } from './load.js';
+import { Newest } from './newest.js';
 import { consequences, groupLine } from './plan.js';
 import { says, send } from './send.js';
 
@@ -16,7 +17,13 @@ export function revertForm(page) {
   const form = byID('revert'), { to, compare, revert } = form.elements, said = form.querySelector('.said');
   let compared; // the node's answer that is shown
   let checkedAt; // the latest index at which that answer was requested
-  const forget = () => { compared = undefined; revert.disabled = true; };
+  const requests = new Newest();
+  const forget = () => {
+    requests.cancel();
+    compared = undefined;
+    revert.disabled = true;
+    compare.disabled = false;
+  };
   to.addEventListener('input', () => { forget(); fill(said); });
 
   form.addEventListener('submit', async (e) => {
@@ -25,9 +32,10 @@ export function revertForm(page) {
     const index = Number(to.value);
     if (!/^\d+$/.test(to.value.trim()) || !Number.isSafeInteger(index)) return says(said, 'The index must be a number from the list below.', true);
     compare.disabled = true;
+    fill(said, el('p', { class: 'dim' }, '…'));
     try {
-      const would = await preview(index);
-      const lines = [...consequences(would).map((line) => ['del', line]), ...graphLines(would.graph)];
+      const would = await requests.only(preview(index));
+      const lines = [...consequences(would, would.graph).map((line) => ['del', line]), ...graphLines(would.graph)];
       const n = would.graph.length + would.removed.length + would.added.length;
       fill(said, el('p', {}, n ? `Reverting to index ${index}: ${summary(would)}.` : 'Nothing would change.'),
         n || lines.length ? changes(would, lines) : null);

@@ -15,15 +15,20 @@ export class Rows {
     for (const [name, value] of Object.entries({ role: 'listbox', tabindex: '0', 'aria-label': label })) box.setAttribute(name, value);
     box.addEventListener('scroll', () => this.paint(), { passive: true });
     box.addEventListener('keydown', (e) => this.press(e));
-    box.addEventListener('focus', () => { if (this.active < 0 && this.items.length) this.go(this.chosenAt() ?? 0); });
+    box.addEventListener('focus', () => {
+      const byKeyboard = box.matches(':focus-visible'); // a scroll would move another row under the pointer
+      if (byKeyboard && this.active < 0) this.go(this.chosenAt() ?? 0);
+    });
+    this.inner.addEventListener('pointerdown', (e) => { this.pressed = this.itemUnder(e); });
     this.inner.addEventListener('click', (e) => this.click(e));
     new ResizeObserver(() => this.paint()).observe(box);
   }
 
-  // show changes what is listed.
+  // show changes what is listed. The keyboard's cursor stays on its item.
   show(items) {
+    const cursor = this.items[this.active];
     this.items = items.length > most ? items.slice(0, most) : items;
-    if (this.active >= this.items.length) this.active = -1;
+    this.active = this.indexOf(cursor);
     this.tops = [0]; // where each row begins, and where the last one ends
     for (const item of this.items) this.tops.push(this.tops.at(-1) + (typeof this.height === 'function' ? this.height(item) : this.height));
     this.inner.style.height = this.tops.at(-1) + 'px';
@@ -36,6 +41,13 @@ export class Rows {
     const at = this.chosenAt();
     if (into && at !== undefined) this.reveal(at);
     this.paint();
+  }
+
+  // indexOf returns the present position of an item that was listed earlier, or -1.
+  indexOf(item) {
+    if (item === undefined) return -1;
+    const key = this.key(item);
+    return this.items.findIndex((i) => this.key(i) === key);
   }
 
   chosenAt() {
@@ -90,8 +102,11 @@ export class Rows {
 
   id(i) { return this.box.id + '-' + i; }
 
+  itemUnder(e) { return this.items[this.at(e.clientY - this.inner.getBoundingClientRect().top)]; }
+
+  // click takes the item that was pressed, although a poll may have moved it before the release.
   click(e) {
-    this.active = this.at(e.clientY - this.inner.getBoundingClientRect().top);
+    this.active = this.indexOf(e.detail ? this.pressed : this.itemUnder(e));
     this.take();
   }
 

@@ -12,10 +12,11 @@ import { errorText, reveal, sleep } from './view.js';
  * @property {string} path
  * @property {object} [query]
  * @property {unknown} [body]
- * @property {() => boolean | Promise<boolean>} [confirm] Asks the user first.
+ * @property {() => Consent | Promise<Consent>} [confirm] Asks the user first.
  * @property {(result: Result) => string} done Describes the success. The warnings and losses of the result follow.
  * @property {string} [outdated] Replaces the node's refusal of a change whose preview is outdated.
  *
+ * @typedef {boolean | {scope?: string}} Consent With the scope of a plan, the node refuses to do more than that plan showed.
  * @typedef {import('./plan.js').Result & Record<string, unknown> & {events: number}} Result
  */
 
@@ -55,16 +56,36 @@ export async function send(page, box, change) {
   latest = mine;
   document.body.classList.add('sending');
 
+  const topic = page.topics.selected;
   queue = queue.then(() => perform(page, report, change));
   const succeeded = await queue;
-  if (!box.contains(report)) box.append(report); // the box was cleared meanwhile
+  const isStillShown = topic === page.topics.selected && box.isConnected;
+  if (topic === undefined || isStillShown) {
+    if (!box.contains(report)) box.append(report); // the box was cleared meanwhile
+  } else if (!report.isConnected) {
+    reportForEarlierTopic(page, report, topic);
+  }
   if (report.hasChildNodes()) reveal(report);
+
   setTimeout(() => {
     if (latest !== mine) return;
     latest = undefined;
     document.body.classList.remove('sending');
   }, doubleClickMillis);
   return succeeded;
+}
+
+/**
+ * Handles the outcome of a change whose topic is no longer selected. A plain success is dropped. A failure, warning or
+ * loss is shown with the topic's name.
+ * @param {import('./view.js').Page} page
+ * @param {Element} report
+ * @param {string} topic
+ */
+function reportForEarlierTopic(page, report, topic) {
+  if (!report.querySelector('.warn, .bad')) return;
+  report.prepend(el('p', {}, `Your earlier change of “${plain(topic)}”:`));
+  page.topics.said.append(report);
 }
 
 /**
@@ -87,11 +108,12 @@ export async function sendRemoval(page, box, change) {
  */
 async function perform(page, report, change) {
   try {
-    if (change.confirm && !await change.confirm()) {
+    const consent = change.confirm ? await change.confirm() : true;
+    if (!consent) {
       fill(report);
       return false;
     }
-    const result = await request(change);
+    const result = await request(change, consent === true ? undefined : consent.scope);
     const lines = outcome(result).map((text) => el('p', { class: 'warn' }, text));
     fill(report, el('p', { class: 'good' }, change.done(result)), ...lines);
     return true;
@@ -108,13 +130,15 @@ async function perform(page, report, change) {
 /**
  * Makes the request of a change. The node handles failed events in steps, which this repeats and adds up.
  * @param {Change} change
+ * @param {string | undefined} scope
  * @returns {Promise<Result>}
  */
-async function request({ method, path, query, body }) {
+async function request({ method, path, query, body }, scope) {
+  const limit = scope ? { 'Floe-Scope': scope } : {};
   let events = 0;
   try {
     for (;;) {
-      const { data } = await call(method, path, query, body, { 'Floe-Request-Id': requestID() });
+      const { data } = await call(method, path, query, body, { 'Floe-Request-Id': requestID(), ...limit });
       events += data.events ?? 0;
       if (!data.more) return { ...data, events };
     }
