@@ -9,7 +9,7 @@ import { Failed } from './failed.js';
 import { Graph, modelOf } from './graph.js';
 import { Names } from './names.js';
 import { Rows } from './rows.js';
-import { destroyButton, linkForm, unlink } from './change.js';
+import { destroyButton, linkForm, unlink, withdrawLinked } from './change.js';
 import { Trace } from './trace.js';
 import { findingNotes, topicProblems } from './troubles.js';
 import { matcher, patch } from './view.js';
@@ -52,6 +52,7 @@ export class Topics {
     if (!this.own && graph.topics.length > sortedByName) byID('topic-order').value = 'rate';
     const before = this.basis();
     if (graph !== this.own) this.names = new Names(graph.topics.map((t) => t.name));
+    withdrawLinked(this.own?.links ?? [], graph.links);
     this.own = graph;
     const exists = (name) => graph.topics.some((t) => t.name === name);
     this.model = modelOf(graph, this.incoming.filter((l) => exists(l.to)));
@@ -142,18 +143,18 @@ export class Topics {
     // The failed events are not awaited, because their list waits for a frozen node.
     this.failed.poll(this.policy(name)?.durable ?? false, this.page.status?.problems.length > 0);
     const traced = this.trace.refresh();
-    let answer, clients, incoming = [], groups = [];
+    let answer, clients, incoming = [], groups = [], uncounted = [];
     try {
       [answer, clients, incoming] = (await Promise.all([
         look('/v1/subscribers', { topic: name }),
         look('/v1/clients', { topic: name, sort: 'backlog', limit: shownClients, rates: false }),
         look('/v1/links/incoming', { topic: name })])).map((response) => response.data);
-      if (answer.some((s) => s.group)) groups = (await look('/v1/groups', { topic: name })).data.groups;
+      if (answer.some((s) => s.group)) ({ groups, missing: uncounted } = (await look('/v1/groups', { topic: name })).data);
     } catch (e) {
       answer = e;
     }
     if (name !== this.selected) return;
-    Object.assign(this, { answer, clients, groups });
+    Object.assign(this, { answer, clients, groups, uncounted });
     this.linkedFrom(incoming.filter((l) => l.cluster));
     this.detail();
     await traced;
@@ -208,7 +209,7 @@ export class Topics {
       ...f.subjects?.published ? fact('Without a topic', 'incoming', whole(f.subjects.published), rate(f.subjects.rate)) : [],
       ...name !== undefined && f.linked !== 0 ? fact('Over links', 'incoming', f.linked === undefined ? 'unknown' : whole(f.linked), rate(f.over)) : [],
       ...fact('Delivered', 'delivered', whole(f.delivered), rate(f.out)), ...fact('Dropped', 'dropped', whole(f.dropped), rate(f.lost), f.dropped > 0),
-      ...fact('Backlog', 'backlog', whole(f.queued))), charts(timeline.points(name))];
+      ...fact('Backlog', 'backlog', rates.missing?.length ? atLeast(f.queued) : whole(f.queued))), charts(timeline.points(name))];
   }
 
   told(name) {
@@ -227,7 +228,7 @@ export class Topics {
       ...this.clients.clients.filter((c) => c.kind !== 'subscriber' && c.kind !== 'group').map(clientItem),
       this.clients.next ? el('p', { class: 'note' }, 'Those with the largest backlogs are shown.') : null,
       subscribers.length > shownMost ? el('p', { class: 'note' }, `${shownMost} are shown, those with problems first.`) : null,
-      ...worst(subscribers).map((s) => subscriber(s, this.clients.clients.find((c) => standsFor(c, s)), this.page.status?.node)),
+      ...worst(subscribers).map((s) => subscriber(s, this.clients.clients.find((c) => standsFor(c, s)), this.page.status?.node, this.clients.missing)),
       el('h3', {}, 'Links to ', el('span', { class: 'count' }, whole(out.length))),
       few(out),
       ...out.slice(0, shownMost).map((l, i) => this.link(l, links[i])),
@@ -245,7 +246,7 @@ export class Topics {
     return [
       el('h3', {}, 'Queue groups ', el('span', { class: 'count' }, whole(this.groups.length))),
       few(this.groups),
-      ...this.groups.slice(0, shownMost).map((g) => queueGroup(g, local.get(g.name), heard.find((c) => c.name === g.name), this.page.status?.node)),
+      ...this.groups.slice(0, shownMost).map((g) => queueGroup(g, local.get(g.name), heard.find((c) => c.name === g.name), this.page.status?.node, this.uncounted)),
     ];
   }
 
@@ -285,14 +286,22 @@ const dropped = (s) => Object.values(s.dropped ?? {}).reduce((a, b) => a + b, 0)
 
 const standsFor = (client, s) => client.kind === 'subscriber' && client.name === s.identity;
 
+const atLeast = (events) => events ? `≥ ${whole(events)}` : 'unknown';
+
+// backlogText describes a receiver's backlog, which lacks the parts of the missing nodes.
+function backlogText(events, missing) {
+  if (!missing?.length) return `backlog ${whole(events)}`;
+  return `backlog ${atLeast(events)} (${plain(missing.map((m) => m.node).join(', '))} not counted)`;
+}
+
 // queueGroup shows a group of GET /v1/groups. If known, s has its counters on this node, and client those of all nodes.
-function queueGroup(g, s, client, node) {
+function queueGroup(g, s, client, node, missing) {
   const delivered = client && !client.counters_hidden ? `${whole(client.delivered)} delivered by all nodes, ` : '';
   return el('div', { class: 'item' },
     el('p', {}, called(g.name), el('span', { class: 'tag' }, 'queue group')),
     g.workers ? el('p', {}, plural(g.workers, 'worker')) : el('p', { class: g.backlog ? 'warn' : '' }, 'No worker. Its events wait until one connects.'),
     g.prefetch ? el('p', { class: 'note' }, `Prefetch: ${whole(g.prefetch)} for each worker`) : null,
-    el('p', { class: 'note' }, `${delivered}backlog ${whole(g.backlog)}`),
+    el('p', { class: 'note' }, delivered + backlogText(g.backlog, missing)),
     s?.state && (s.queued || dropped(s)) ? state({ ...s, state: groupState(s, g.workers) }, node) : null);
 }
 
@@ -303,13 +312,13 @@ function groupState(s, workers) {
 }
 
 // subscriber shows an Ice subscriber. client, if known, has its counters for the whole cluster.
-function subscriber(s, client, node) {
+function subscriber(s, client, node, missing) {
   const qos = Object.entries(s.qos ?? {});
   return el('div', { class: 'item' },
     el('p', {}, called(s.identity), el('span', { class: 'tag' }, 'Ice')),
     s.proxy ? el('p', { class: 'note' }, called(s.proxy)) : null,
     qos.length ? el('p', { class: 'note' }, 'QoS: ', qos.map(([k, v]) => plain(k) + '=' + plain(v)).join(', ')) : null,
-    client && !client.counters_hidden ? el('p', { class: 'note' }, `${whole(client.delivered)} delivered by all nodes, backlog ${whole(client.backlog)}`) : null,
+    client && !client.counters_hidden ? el('p', { class: 'note' }, `${whole(client.delivered)} delivered by all nodes, ${backlogText(client.backlog, missing)}`) : null,
     s.state && (!client || s.queued || s.last_error || dropped(s)) ? state(s, node) : null);
 }
 

@@ -11,7 +11,7 @@ import { Refused } from './api.js';
  * @property {(error: unknown) => void} refused Opens the token dialog if the error calls for a token.
  * @property {() => Promise<void>} now Polls the node at once.
  * @property {Promise<void>} polled Settles when the latest poll of now has ended.
- * @property {{model: {names: Set<string>}}} topics
+ * @property {{model: {names: Set<string>}, selected?: string, said: Element}} topics
  */
 
 /**

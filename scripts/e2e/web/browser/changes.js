@@ -66,7 +66,7 @@ exports.doubleClicks = async (visit) => {
   await clickTwice(page, button(page, 'Publish'), '#publish-said', 'Published');
   await page.locator('#link [name=to]').fill('audit');
   await button(page, 'Link').dblclick();
-  await holds(page, '#link', 'Linked to “audit”.', 'Warning: the link from the durable topic');
+  await holds(page, '#link', 'Linked to “audit”, cost 0.', 'Warning: the link from the durable topic');
   await button(page, 'Watch').dblclick();
   await holds(page, '#event-status', 'Watching');
   await page.locator('#create [name=name]').fill('fresh');

@@ -157,7 +157,7 @@ exports.tokenWhileDown = async (visit) => {
 
 /** @param {Visit} visit */
 exports.replacedTopic = async (visit) => {
-  const page = await visit.open({ hash: '#topics/Zürich', expected: ['404'] });
+  const page = await visit.open({ hash: '#topics/Zürich', expected: ['404', '409'] });
   const replace = async () => {
     await elsewhere(visit, 'DELETE v1/topics?name=Zürich');
     await elsewhere(visit, 'POST v1/topics', { name: 'Zürich' });
@@ -179,7 +179,7 @@ exports.replacedTopic = async (visit) => {
   });
   page.agree = true;
   await button(page, 'Destroy topic').click();
-  await holds(page, '#detail', 'nothing was destroyed');
+  await holds(page, '#detail', 'more than its plan showed');
   await elsewhere(visit, 'GET v1/topics?name=Zürich');
 
   await page.goto(visit.url + '#history');

@@ -4,7 +4,7 @@
 
 const path = require('node:path');
 const { chromium } = require('playwright-core');
-const stories = { ...require('./stories'), ...require('./traffic'), ...require('./figures'), ...require('./manage'), ...require('./changes'), ...require('./present'), ...require('./haste'), ...require('./nats'), ...require('./latest'), ...require('./results') };
+const stories = { ...require('./stories'), ...require('./traffic'), ...require('./figures'), ...require('./manage'), ...require('./changes'), ...require('./present'), ...require('./haste'), ...require('./nats'), ...require('./latest'), ...require('./actions'), ...require('./results') };
 
 const [story, url, shots, facts] = process.argv.slice(2);
 

@@ -258,7 +258,7 @@ async function changes(visit) {
   await holds(page, '#link', 'The cost must be an integer');
   await page.locator('#link [name=cost]').fill('-7');
   await page.getByRole('button', { name: 'Link', exact: true }).click();
-  await holds(page, '#link', 'Linked to “rome”.');
+  await holds(page, '#link', 'Linked to “rome”, cost -7.');
   await holds(page, '#detail', 'cost -7');
   await page.locator('#link [name=to]').fill('Old/X');
   await page.locator('#link [name=at]').fill('nonsense');
@@ -267,7 +267,7 @@ async function changes(visit) {
   await page.locator('#link [name=at]').fill('');
   await page.locator('#link [name=to]').fill('paris');
   await page.getByRole('button', { name: 'Link', exact: true }).click();
-  await holds(page, '#link', 'Linked to “paris”.');
+  await holds(page, '#link', 'Linked to “paris”, cost -7.');
   page.agree = true;
   await page.getByRole('button', { name: 'Unlink' }).nth(1).click();
   await holds(page, '#detail', 'Link removed.', 'Links to 1');
