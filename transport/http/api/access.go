@@ -24,7 +24,7 @@ type GrantChanged struct {
 	// are too many to list.
 	Unsubscribed []Change `json:"unsubscribed"`
 	Cut          bool     `json:"cut,omitempty"`
-	// Scope is set for a dry run; see [Plan].
+	// Scope is set for a dry run. It limits the change, like that of a plan.
 	Scope string `json:"scope,omitempty"`
 	// Discarded counts the queued events of those subscriptions by topic, as far as there was time.
 	Discarded []Discarded `json:"discarded,omitempty"`

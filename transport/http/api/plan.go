@@ -18,7 +18,7 @@ type Plan struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Refusal is set if the removal would be refused because it widens access.
 	Refusal string `json:"refusal,omitempty"`
-	// Scope is opaque. A change that has it in the header Floe-Scope is refused if it would do more than this plan.
+	// Scope is opaque. A change that has it in the header floe-scope is refused if it would do more than this plan.
 	Scope string `json:"scope,omitempty"`
 	// RaisesVersion is false. The cluster version rises by itself, and not through a change.
 	RaisesVersion bool `json:"raises_version,omitempty"`
