@@ -16,7 +16,7 @@ import { errorText, reveal, sleep } from './view.js';
  * @property {(result: Result) => string} done Describes the success. The warnings and losses of the result follow.
  * @property {string} [outdated] Replaces the node's refusal of a change whose preview is outdated.
  *
- * @typedef {boolean | {scope?: string}} Consent With the scope of a plan, the node refuses to do more than that plan showed.
+ * @typedef {boolean | {scope?: string}} Consent With a plan's scope, the node does no more than the plan showed.
  * @typedef {import('./plan.js').Result & Record<string, unknown> & {events: number}} Result
  */
 

@@ -173,10 +173,12 @@ exports.linkReport = async (visit) => {
   await elsewhere(visit, 'DELETE v1/links?from=t001&to=t002');
   await page.getByText('Linked to').waitFor({ state: 'detached' });
 
+  const script = await page.locator('script[src]').evaluate((s) => /** @type {HTMLScriptElement} */ (s).src);
   const lines = await page.evaluate(async (url) => {
     const { consequences } = await import(url);
-    return consequences({ losses: [{ topic: 'a', links: ['far/b', 'far/c'] }] }, [{ op: 'unlink', from: 'a', to: 'far/b' }]);
-  }, new URL('plan.js', await page.locator('script[src]').evaluate((s) => /** @type {HTMLScriptElement} */ (s).src)).href);
+    const losses = [{ topic: 'a', links: ['far/b', 'far/c'] }];
+    return consequences({ losses }, [{ op: 'unlink', from: 'a', to: 'far/b' }]);
+  }, new URL('plan.js', script).href);
   assert.deepStrictEqual(lines, ['− link “a” to “far/c”']);
   await visit.done(page);
 };
