@@ -430,3 +430,26 @@ func TestAdoptedBacklogMakesItsCursorDurableOnlyIfItWas(t *testing.T) {
 		})
 	}
 }
+
+func TestDurableEventWaitsForTheDeletionsThatFreeTheDisk(t *testing.T) {
+	for _, deletion := range []error{nil, syscall.EIO} {
+		virtual.Test(t, func(t *testing.T) {
+			g := openDurable(t, crashfs.New(), 1, Config{Memory: 128 << 10, SpoolBytes: 1 << 20})
+			n := 0
+			for g.store(n, n+1, 10_000, g.toAll) == nil {
+				n++
+			}
+			g.disk.Resize(1100 << 10)
+			time.Sleep(2 * time.Second)
+			g.disk.On(crashfs.Remove, func(string) error { time.Sleep(10 * time.Millisecond); return deletion })
+			g.readers[0].expect(sequence(0, n))
+			began := time.Now()
+			err := g.store(0, 1, 10_000, g.toAll)
+			if deletion == nil && err != nil || deletion != nil && !errors.Is(err, ErrFull) || time.Since(began) > 100*time.Millisecond {
+				t.Errorf("with the deletion error %v: %v after %v", deletion, err, time.Since(began))
+			}
+			g.disk.On(crashfs.Remove, nil)
+			time.Sleep(time.Second)
+		})
+	}
+}

@@ -109,6 +109,19 @@ func (s *Store) measure() (allowed int64, err error) {
 	return space.Allowed, nil
 }
 
+// awaitSpace measures the disk, and waits for pending deletions while it has no room for that many bytes. The caller holds
+// s.writing. Errors are reported, and make the writes fail too.
+func (s *Store) awaitSpace(bytes int64) {
+	for {
+		pending := s.spool.HasTrash() && !s.deletesFail.Load()
+		_, err := s.measure()
+		enough := s.space.Bytes >= bytes && s.space.Files > 0
+		if err != nil || enough || !pending || !s.deleter.await() {
+			return
+		}
+	}
+}
+
 func (s *Store) needSweep() {
 	if s != nil && !s.sweepDue.Load() {
 		s.sweepDue.Store(true)
@@ -144,7 +157,9 @@ func (s *Store) sweep() {
 // deleteStep is one step of the deleter. It has a lane of its own, so that slow deletions delay no write.
 func (s *Store) deleteStep() time.Duration {
 	var found bool
-	switch err := s.deletes.do(func() (err error) { found, err = s.spool.DeleteOne(); return err }, nil); {
+	err := s.deletes.do(func() (err error) { found, err = s.spool.DeleteOne(); return err }, nil)
+	s.deletesFail.Store(err != nil)
+	switch {
 	case err != nil && !s.deletes.isAborted():
 		s.config.Failed(err)
 		return recheck

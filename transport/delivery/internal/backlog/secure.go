@@ -273,7 +273,7 @@ func (s *Store) writeDurable(tapes []*tape, bytes int64) (failed error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if s.spool.Used() == 0 || s.space.Bytes < 2*bytes || s.failing.Load() != nil {
-		_, _ = s.measure()    // measure reports its errors, and the writes fail too
+		s.awaitSpace(spool.Footprint(2 * bytes))
 		defer s.keeper.wake() // it sleeps while the spool is empty
 	}
 	for _, t := range tapes {

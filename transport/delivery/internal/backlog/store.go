@@ -69,7 +69,7 @@ type Store struct {
 	toRead            list[*Cursor]
 	unlisted          list[uint64]
 
-	reviewScheduled, reviewDue, sweepDue, slowCommits, slowWrites atomic.Bool
+	reviewScheduled, reviewDue, sweepDue, slowCommits, slowWrites, deletesFail atomic.Bool
 
 	securing
 	shares shares
