@@ -62,7 +62,7 @@ func (s Scope) Check(op Op, before, after *View) error {
 	serial, effects := ScopeOf(op, before, after).parts()
 	isNew := func(hash string) bool { return !slices.Contains(planned, hash) }
 	if serial > plannedSerial || slices.ContainsFunc(effects, isNew) {
-		return refusef(ErrChanged, "this would now do more than its plan showed, so nothing was changed; repeat it to see the new plan")
+		return refusef(ErrChanged, "this no longer matches its plan, so it was not done; repeat it to see the new plan")
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func (r *reach) addAccess() {
 		return
 	}
 	for _, who := range after.ChangedSince(before) {
-		r.add("access of %q: %s to %s", who, permissionTerms(before, who), permissionTerms(after, who))
+		r.add("access of %q in role %q: %s to %s", who, roleOf(r.after, who), permissionTerms(before, who), permissionTerms(after, who))
 	}
 
 	if before.Policy().Deny == after.Policy().Deny {
@@ -228,6 +228,16 @@ func (r *reach) addAccess() {
 			r.add("access default for %q", t.Name)
 		}
 	}
+}
+
+// roleOf returns the role of a principal that is a token, and otherwise "".
+func roleOf(v *View, who string) Role {
+	name, isToken := access.TokenName(who)
+	if !isToken {
+		return ""
+	}
+	t, _ := v.tokenNamed(name)
+	return t.Role
 }
 
 // permissionTerms returns what a principal may do, whether by its own grant or by another's.

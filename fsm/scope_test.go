@@ -3,10 +3,12 @@ package fsm_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"floe/fsm"
+	"floe/topics"
 )
 
 func nodeForScopes(t *testing.T) *node {
@@ -109,6 +111,7 @@ func TestRestoreIsRefusedIfItWouldRemoveMoreThanItsPlan(t *testing.T) {
 		"nothing": {fsm.Barrier{}, nil},
 		"topic":   {fsm.CreateTopic{Name: "new"}, fsm.ErrChanged},
 		"routes":  {assignMEID("new"), fsm.ErrChanged},
+		"slice":   {sliceOf("a.ice", "module A {}"), fsm.ErrChanged},
 	} {
 		n := nodeForScopes(t)
 		backup := n.View()
@@ -124,5 +127,83 @@ func TestRestoreIsRefusedIfItWouldRemoveMoreThanItsPlan(t *testing.T) {
 		if err := n.do(fsm.Command{Op: ops[1], Scope: scope}).Err(); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
+	}
+}
+
+func TestScopeFollowsTokensDefaultsAndBacklogs(t *testing.T) {
+	type ops = []fsm.Op
+	root, other := addToken("root", fsm.RoleCluster), addToken("other", fsm.RoleCluster)
+	deny, allow := fsm.SetAccessDefault{Deny: true}, fsm.SetAccessDefault{}
+	far := fsm.Link{From: "audit", Remote: &topics.Remote{Identity: topics.Identity{Name: "far"}, Proxy: []byte{1}}}
+	destroy := fsm.DestroyTopic{Name: "audit"}
+	durable := setPolicy("audit", true, 0, 0)
+	limit := mayOnlySubscribe("token:other", "x")
+	renewed := other
+	renewed.Token.Made++
+
+	for name, c := range map[string]struct {
+		before    ops
+		op        fsm.Op
+		meanwhile ops
+		want      error
+	}{
+		"token, another is added":  {ops{root, other}, fsm.DropToken{Name: "other"}, ops{addToken("third", fsm.RoleCluster)}, nil},
+		"token, now the last":      {ops{root, other}, fsm.DropToken{Name: "other"}, ops{fsm.DropToken{Name: "root"}}, fsm.ErrChanged},
+		"token, replaced":          {ops{root, other}, fsm.DropToken{Name: "other"}, ops{fsm.DropToken{Name: "other"}, renewed}, fsm.ErrChanged},
+		"default, a new token":     {ops{root, deny}, allow, ops{other}, fsm.ErrChanged},
+		"default, a limited token": {ops{root, deny}, allow, ops{other, limit}, nil},
+		"default, set meanwhile":   {nil, allow, ops{deny}, fsm.ErrChanged},
+		"grant, a higher role": {ops{root, addToken("other", fsm.RoleRead), limit}, fsm.DropGrant{Who: "token:other"},
+			ops{fsm.DropToken{Name: "other"}, other, limit}, fsm.ErrChanged},
+		"durable, no backlog":    {nil, destroy, ops{durable}, nil},
+		"durable, a remote link": {ops{far}, destroy, ops{durable}, fsm.ErrChanged},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := nodeForScopes(t)
+			n.mustAll(t, c.before...)
+			scope := plannedScope(t, n, c.op)
+			n.mustAll(t, c.meanwhile...)
+
+			if err := n.do(fsm.Command{Op: c.op, Scope: scope}).Err(); !errors.Is(err, c.want) {
+				t.Errorf("got %v, want %v", err, c.want)
+			}
+		})
+	}
+}
+
+func TestScopeOfARemovalByNameAdmitsLessAtAnySize(t *testing.T) {
+	n := nodeForScopes(t)
+	for i := range 300 {
+		name := fmt.Sprint("source", i)
+		n.mustAll(t, fsm.CreateTopic{Name: name}, fsm.Link{From: name, To: "audit"})
+	}
+	op := fsm.DestroyTopic{Name: "audit"}
+	scope := plannedScope(t, n, op)
+	n.mustAll(t, fsm.DestroyTopic{Name: "source7"})
+
+	if err := n.do(fsm.Command{Op: op, Scope: scope}).Err(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestScopeIsTheSameOnEveryReplica(t *testing.T) {
+	n := nodeForScopes(t)
+	backup := n.View()
+	for i := range 50 {
+		n.mustAll(t, fsm.CreateTopic{Name: fmt.Sprint("new", i)})
+	}
+	first := fsm.ScopeOf(fsm.CommitRestore{}, n.View(), backup)
+
+	wantEqual(t, "hashes", strings.Count(string(first), "."), 50)
+	wantEqual(t, "second scope", fsm.ScopeOf(fsm.CommitRestore{}, n.View(), backup), first)
+}
+
+func TestScopeSyntax(t *testing.T) {
+	const hash = ".0123456789abcdef"
+	for scope, want := range map[string]bool{
+		"0": true, "7" + hash: true, "7" + strings.Repeat(hash, 200): true,
+		"": false, hash: false, "7.abc": false, "-1": false, "7" + strings.Repeat(hash, 201): false,
+	} {
+		wantEqual(t, fmt.Sprintf("%.40q", scope), fsm.Scope(scope).Valid(), want)
 	}
 }

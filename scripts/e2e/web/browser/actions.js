@@ -112,7 +112,7 @@ exports.outdatedPlan = async (visit) => {
   let release = await destroy();
   await elsewhere(visit, 'POST v1/links', { from: 't001', to: 't000' });
   await release();
-  await holds(page, '#detail', 'more than its plan showed');
+  await holds(page, '#detail', 'no longer matches its plan');
   await elsewhere(visit, 'GET v1/topics?name=t000');
   await settled(page);
 

@@ -179,7 +179,7 @@ exports.replacedTopic = async (visit) => {
   });
   page.agree = true;
   await button(page, 'Destroy topic').click();
-  await holds(page, '#detail', 'more than its plan showed');
+  await holds(page, '#detail', 'no longer matches its plan');
   await elsewhere(visit, 'GET v1/topics?name=Zürich');
 
   await page.goto(visit.url + '#history');

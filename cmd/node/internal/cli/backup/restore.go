@@ -165,6 +165,9 @@ func restoreReplacing(ctx context.Context, s *command.Session, c *command.Call, 
 			return fmt.Errorf("save the current state (see --save): %w; nothing was changed", err)
 		}
 		result.Restored, err = restoreAsPlanned(ctx, s, c, file, planned)
+		if refusal, _ := errors.AsType[*api.Error](err); refusal != nil && refusal.Kind == api.Changed {
+			return errors.Join(err, os.Remove(result.Saved)) // nothing was replaced, and the next attempt needs the name
+		}
 		if err != nil {
 			console.Fprintf(s.Err, "the earlier state is in %s\n", result.Saved)
 		}

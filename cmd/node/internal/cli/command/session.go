@@ -155,7 +155,7 @@ func TokenIn(flag, file string) (string, error) {
 }
 
 // Each calls do for every name. If there are several names, a refusal is only a warning, as in icestormadmin. Any other
-// error stops the loop, and so does a lack of credentials or permissions.
+// error stops the loop, and so do a lack of credentials or permissions and an outdated plan.
 func (s *Session) Each(names []string, do func(string) error) error {
 	for _, name := range names {
 		err := do(name)
@@ -166,6 +166,9 @@ func (s *Session) Each(names []string, do func(string) error) error {
 		if len(names) == 1 || !errors.As(err, &e) || e.Kind.Exit() != api.ExitRefused ||
 			e.Kind == api.Cancelled || e.Kind == api.Unauthorized || e.Kind == api.Forbidden {
 			return err
+		}
+		if e.Kind == api.Changed {
+			return fmt.Errorf("stopped at %q: %w", name, err)
 		}
 		s.Warn("warning", err)
 	}
