@@ -85,7 +85,8 @@ exports.natsFailover = async (visit, { script, options, killed }) => {
   await page.evaluate(openCrowd, options);
   await reachCrowd(page, 1);
 
-  page.expected.push(`WebSocket connection to '${options.servers}/' failed`); // the error depends on how far the handshake got
+  // The browser's error depends on how far a handshake with the killed node got.
+  page.expected.push(`WebSocket connection to '${options.servers}/' failed`);
   await page.evaluate('fetch("/kill", { method: "POST" })');
   await page.waitForFunction(`crowd.every((nc) => nc.info && nc.info.server_name !== ${JSON.stringify(killed)})`);
   await reachCrowd(page, 2);
