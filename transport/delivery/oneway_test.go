@@ -250,6 +250,10 @@ func TestOnewayEventsReachOrdinaryTopicsWhileTheDiskFails(t *testing.T) {
 		run.g.link("a", "ordinary", 0)
 		run.g.subscribe("ordinary", "o")
 		run.g.subscribe("a", "second")
+		run.acknowledged("a", 0, 1) // or the listing of the new subscriber could be the first to meet the failure
+		run.expect("ordinary/o", 0, 1)
+		time.Sleep(time.Second)
+
 		run.disk.On(crashfs.Sync, func(string) error { return errors.New("broken") })
 		if err := run.Topic("a").PublishAndConfirm(t.Context(), numberedEvent(0, 10)); !errors.Is(err, ErrNotSynced) {
 			t.Fatal(err)

@@ -186,7 +186,15 @@ func TestWellKnownSubscriberIsLocatedAgainOnceItsServerLacksIt(t *testing.T) {
 
 func TestWellKnownSubscriberThatThrowsObjectNotExistGetsNoEventTwice(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		target := newServer(t, once("e0", replyObjectNotExist))
+		target := newServer(t, func(s *server) {
+			s.decide = func(r *proto.Request) action {
+				if string(r.Operation) != "e0" {
+					return replyOK
+				}
+				time.Sleep(time.Millisecond) // the reply ends the subscription, so all events must be in flight by then
+				return replyObjectNotExist
+			}
+		})
 		st := newFixture(t, locatedBy(registryOf(t, target)), delivery.Config{ReapEvery: time.Second})
 		st.group.subscribe("s", proxyTo(proto.Twoway), retry("-1"))
 		st.publish(names(twowayWindow)...)
