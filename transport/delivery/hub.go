@@ -43,8 +43,8 @@ type Tap interface {
 	bundlingSink
 	// Wants reports whether the topic has any such subscriber.
 	Wants(id topics.ID) bool
-	// Push passes on an event that was published on the topic or reached it over a link.
-	Push(id topics.ID, ev *Event)
+	// Push passes on an event that was published on the topic or, if linked is set, reached it over a link.
+	Push(id topics.ID, ev *Event, linked bool)
 	// PushValues passes on the changed values of a topic, for this node's subscribers. It must not keep the list. b is that of
 	// a publisher on this node, or nil.
 	PushValues(t latest.Topic, values []latest.Value, b *Burst)

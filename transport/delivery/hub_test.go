@@ -542,7 +542,7 @@ type fakeTap struct {
 
 func (f *fakeTap) Wants(topics.ID) bool { return true }
 
-func (f *fakeTap) Push(id topics.ID, _ *Event) { f.mu.Lock(); f.got[id]++; f.mu.Unlock() }
+func (f *fakeTap) Push(id topics.ID, _ *Event, _ bool) { f.mu.Lock(); f.got[id]++; f.mu.Unlock() }
 
 func TestTapSeesOneHop(t *testing.T) {
 	g, o := newGroup(), newOpener()

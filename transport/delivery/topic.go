@@ -130,7 +130,7 @@ func (t *Topic) publishToQueues(f *fanout, ev *Event, b *Burst, sink Sink, offer
 // offerOwn gives a published event to all kinds of subscribers of the topic.
 func (t *Topic) offerOwn(f *fanout, ev *Event, now int64, b *Burst, sink Sink, offer offerFunc, record *Traced) {
 	offer(f.own, ev, now, b, record)
-	t.tapOwn(f, ev)
+	t.tapOwn(f, ev, Published)
 	sink.Put(f.groups, t.id, t.name, ev, b, true)
 }
 
@@ -139,7 +139,7 @@ func (t *Topic) offerBehind(f *fanout, i int, ev *Event, now int64, b *Burst, si
 	hop := &f.hops[i]
 	offer(hop.receivers, ev, now, b, record)
 	if hop.target != 0 {
-		t.hub.tap(hop.target, ev)
+		t.hub.tap(hop.target, ev, OverLink)
 		sink.Put(hop.groups, hop.target, f.plan.Hops[i].Target.Name, ev, b, true)
 	}
 }
@@ -205,7 +205,7 @@ func (t *Topic) arrive(ev *Event, b *Burst, came Came) *Event {
 	t.arrived.add(1, t.hub.period.Load())
 	record := t.beginRecord(f, ev, came)
 	offer(f.own, ev, t.hub.budget.Now(), b, record)
-	t.tapOwn(f, ev)
+	t.tapOwn(f, ev, came)
 	t.hub.sink.Put(f.groups, t.id, t.name, ev, b, came != AsMessage)
 	record.end()
 	return ev
@@ -240,17 +240,17 @@ func (t *Topic) PublishTo(id topics.Identity, ev *Event, b *Burst) bool {
 	return true
 }
 
-func (t *Topic) tapOwn(f *fanout, ev *Event) {
+func (t *Topic) tapOwn(f *fanout, ev *Event, came Came) {
 	if f.plan != nil {
-		t.hub.tap(t.id, ev)
+		t.hub.tap(t.id, ev, came)
 	}
 }
 
-func (h *Hub) tap(id topics.ID, ev *Event) {
+func (h *Hub) tap(id topics.ID, ev *Event, came Came) {
 	for _, tap := range h.taps {
 		if tap.Wants(id) {
 			ev.Keep()
-			tap.Push(id, ev)
+			tap.Push(id, ev, came == OverLink)
 		}
 	}
 }

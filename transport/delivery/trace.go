@@ -15,7 +15,7 @@ type Came int
 const (
 	// Published means that it was published on the topic through this node.
 	Published Came = iota
-	// OverLink means that it came over a link from outside the cluster.
+	// OverLink means that it came over a link. A trace has it only for a link from outside the cluster.
 	OverLink
 	// AsMessage means that it was made from an RMR message whose route names the topic.
 	AsMessage

@@ -21,7 +21,7 @@ type recordingSink struct {
 }
 
 func (s *recordingSink) Wants(topics.ID) bool          { return s.tapped }
-func (*recordingSink) Push(topics.ID, *delivery.Event) {}
+func (*recordingSink) Push(topics.ID, *delivery.Event, bool) {}
 
 func (s *recordingSink) Put(_ []string, id topics.ID, name string, ev *delivery.Event, b *delivery.Burst, _ bool) {
 	s.PutAll(id, name, []proto.Event{ev.Parts()}, b)

@@ -12,8 +12,8 @@ import (
 const (
 	frameInterest byte = 'I' // to the publisher's node: sequence u64, then topic ids u64 each
 	frameAck      byte = 'A' // to the subscriber's node: sequence u64 of the interest that was applied
-	frameEvent    byte = 'E' // topic id u64, then the tail of an Ice request
-	frameRepeat   byte = 'R' // topic id u64; repeats the previous event for another topic
+	frameEvent    byte = 'E' // topic id u64, which may have linkedBit, then the tail of an Ice request
+	frameRepeat   byte = 'R' // topic id u64, likewise; repeats the previous event for another topic
 	frameMissed   byte = 'M' // number u64 of dropped events
 
 	framePatterns   byte = 'P' // to the publisher's node: 0, then the patterns whose counts changed

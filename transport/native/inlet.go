@@ -322,7 +322,7 @@ func (n *Native) readEvents(in *inlet, s Stream) error {
 		default:
 			return fmt.Errorf("%w: type %q from a publisher's node", errFrame, f.kind)
 		}
-		n.pushLocal(n.wants.of(topics.ID(f.number)), topics.ID(f.number), last)
+		n.pushLocal(n.wants.of(topics.ID(f.number)&^linkedBit), topics.ID(f.number), last)
 		n.budget.Pace(last, nil)
 	}
 }

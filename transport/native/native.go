@@ -221,11 +221,15 @@ func (n *Native) Interest(id topics.ID) (here int, nodes []string) {
 }
 
 // Push queues an event for the local subscribers of a topic and for the nodes that want it. It never blocks.
-func (n *Native) Push(id topics.ID, ev *delivery.Event) {
+func (n *Native) Push(id topics.ID, ev *delivery.Event, linked bool) {
 	w := n.wants.of(id)
+	if linked {
+		id |= linkedBit
+	}
+
 	n.pushLocal(w, id, ev)
 	for _, o := range w.remote {
-		o.queue.put(item{id, ev}, n.budget.Now())
+		o.queue.put(item{id &^ o.unreadBits, ev}, n.budget.Now())
 	}
 }
 

@@ -23,6 +23,10 @@ const (
 	topicMask = 1<<topicBits - 1
 )
 
+// linkedBit is added to the topic id of an event that came over a link: in the queues of subscribers and outlets, and in
+// frames. No topic id reaches it.
+const linkedBit topics.ID = 1 << 60
+
 // item is one event of one topic.
 type item struct {
 	topic topics.ID
@@ -134,7 +138,7 @@ func (q *queue) admit(topic topics.ID, tag uint64, events int) bool {
 	}
 	if q.byTopic != nil {
 		t := q.tally(tag)
-		t.topic = topic
+		t.topic = topic &^ linkedBit
 		t.put += uint64(events)
 	}
 	return true

@@ -30,6 +30,8 @@ type Subscriber struct {
 type Line struct {
 	// Event is nil if the line only reports losses.
 	Event *Received
+	// Linked is set if the event came over a link. It is never set for a latest value, or by a [Follower].
+	Linked bool
 	// Missed is how many events were dropped.
 	Missed uint64
 	// Gap, if not empty, explains why an unknown number of events may be missing.
@@ -132,7 +134,9 @@ func (s *Subscriber) Next(ctx context.Context) (Line, error) {
 	}
 
 	if len(s.taken) > 0 {
-		line.Event = s.decoder.decode(s.names[s.taken[0].topic], s.taken[0].event)
+		first := s.taken[0]
+		line.Event = s.decoder.decode(s.names[first.topic&^linkedBit], first.event)
+		line.Linked = first.topic&linkedBit != 0
 		s.taken = s.taken[1:]
 	}
 	return line, nil

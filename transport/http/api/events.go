@@ -64,6 +64,9 @@ type Event struct {
 	// Call shows the event's values as text of about 16 KiB at most, if they were requested and the cluster has Slice
 	// definitions.
 	Call string `json:"call,omitempty"`
+	// Linked is set if the values were requested as text, and an event on a named topic came over a link. A latest value
+	// never has it.
+	Linked bool `json:"linked,omitempty"`
 	// Undecoded, in place of Call or the event's Args, is the reason why the definitions do not describe the event.
 	Undecoded string `json:"undecoded,omitempty"`
 }

@@ -74,6 +74,7 @@ func (l *Lines) WriteArgs(w Writer, line api.Event) error {
 	if err != nil {
 		l.session.Report(err)
 		line.Undecoded = err.Error()
+		line.Linked = false // as in the lines that have args
 		return json.NewEncoder(w).Encode(line)
 	}
 	*buf = args

@@ -10,7 +10,7 @@ import { element, errorText, invalidCost, parseCost } from './view.js';
  * @typedef {{operation: string, cost: number, context: Record<string, string> | null, data: string | null,
  *   encapsulation?: boolean}} Received
  * @typedef {{subscribed?: boolean, missed?: number, gap?: string, event?: Received, call?: string,
- *   undecoded?: string}} Line
+ *   undecoded?: string, linked?: boolean}} Line
  */
 
 // The view shows the newest events, and the beginning of each payload.
@@ -211,7 +211,7 @@ const clock = (at) => at.toTimeString().slice(0, 8);
  * @param {Received} event
  * @param {Line} line
  */
-export function eventRow(label, event, { call: values, undecoded }) {
+export function eventRow(label, event, { call: values, undecoded, linked }) {
   const { text, size, typed } = payload(event);
   const named = event.operation !== 'message';
   const heading = `${plain(event.operation)}, ${bytes(size)}`;
@@ -219,12 +219,13 @@ export function eventRow(label, event, { call: values, undecoded }) {
   const title = values ? plain(values) : raw;
   const context = Object.entries(event.context ?? {}).map(([key, value]) => `${key}=${value}`).join(', ');
   const about = [`operation ${event.operation}`, `cost ${event.cost}`, bytes(size)];
+  const marks = [...linked ? ['over a link'] : [], ...event.cost ? [`cost ${event.cost}`] : []];
   if (typed) about.push('Ice encapsulation');
   if (undecoded && (typed || named)) about.push(`not decoded: ${undecoded}`);
   if (context) about.push(`context ${context}`);
   return el('details', { class: 'event' },
     el('summary', {}, el('span', { class: 'dim' }, label), el('code', {}, title.slice(0, 200)),
-      el('span', { class: 'dim' }, event.cost ? `cost ${event.cost}` : '')),
+      el('span', { class: 'dim' }, marks.join(', '))),
     el('p', { class: 'note' }, plain(about.join(', ').slice(0, shownBytes))),
     values ? el('code', {}, title) : el('code', {}, text, size > shownBytes ? ' …' : ''));
 }

@@ -98,9 +98,9 @@ type channelTap struct {
 }
 
 func (channelTap) Wants(topics.ID) bool { return true }
-func (l channelTap) Push(id topics.ID, ev *delivery.Event) {
+func (l channelTap) Push(id topics.ID, ev *delivery.Event, linked bool) {
 	tap := recordingTap{}
-	tap.Push(id, ev)
+	tap.Push(id, ev, linked)
 	l.events <- tap.got[0]
 }
 

@@ -144,7 +144,7 @@ type recordingTap struct {
 }
 
 func (l *recordingTap) Wants(topics.ID) bool { return true }
-func (l *recordingTap) Push(id topics.ID, ev *delivery.Event) {
+func (l *recordingTap) Push(id topics.ID, ev *delivery.Event, _ bool) {
 	parts := ev.Parts()
 	l.got = append(l.got, string(rune('a'+id-1))+" "+string(messagePayload(&parts)))
 }

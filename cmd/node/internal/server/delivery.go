@@ -140,10 +140,12 @@ type hello struct {
 	Node    string `json:"node"`
 	Cluster string `json:"cluster"`
 	To      string `json:"to,omitempty"`
+	// ReadsLinked is false for a node of v0.15.0; see [native.Reader].
+	ReadsLinked bool `json:"linked,omitempty"`
 }
 
 func helloBytes(node, clusterID, to string) []byte {
-	b, err := json.Marshal(hello{node, clusterID, to})
+	b, err := json.Marshal(hello{Node: node, Cluster: clusterID, To: to, ReadsLinked: true})
 	if err != nil {
 		return nil // unreachable: strings always encode
 	}
@@ -191,7 +193,7 @@ func (n *Node) serveEvents(ctx context.Context, h hello, s *wire.Stream) error {
 	if s.Name() == valueStream {
 		return n.values.Serve(ctx, s)
 	}
-	return n.native.Serve(ctx, h.Node, s)
+	return n.native.Serve(ctx, native.Reader{Node: h.Node, ReadsLinked: h.ReadsLinked}, s)
 }
 
 var errNoAddress = errors.New("the node's address is unknown")

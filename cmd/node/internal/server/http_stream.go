@@ -68,7 +68,7 @@ func (l *eventLines) next(ctx context.Context, from lineSource) (api.Event, erro
 		l.taken = time.Now().UTC()
 	}
 
-	ev := api.Event{Missed: line.Missed, Gap: line.Gap}
+	ev := api.Event{Missed: line.Missed, Gap: line.Gap, Linked: line.Linked}
 	if r := line.Event; r != nil {
 		l.last = api.Received{Topic: r.Topic, Operation: r.Operation, Cost: r.Cost, Context: r.Context,
 			Data: r.Data, Encapsulation: r.Encapsulation, Subject: r.Subject, Mode: &r.Mode,

@@ -165,6 +165,12 @@ exports.inSight = async (visit) => {
   await visit.shot(page, 'event-in-sight');
   await good(page, 'an expanded event');
 
+  await elsewhere(visit, 'POST v1/links', { from: 'audit', to: 'orders' });
+  await elsewhere(visit, 'POST v1/events', { topic: 'audit', text: 'from audit' });
+  await holds(page, '#event-status', '5 events');
+  const marked = await page.locator('#event-list summary', { hasText: 'over a link' }).allInnerTexts();
+  assert.deepEqual(marked.map((text) => text.includes('from audit')), [true]);
+
   const legible = await page.locator('#topic-list .split').evaluateAll(legibleTexts);
   assert.equal(new Set(legible).size, 4, legible.join(', '));
   await visit.done(page);
