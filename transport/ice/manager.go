@@ -31,10 +31,17 @@ func (svc *Service) create(ctx context.Context, c *server.Call) error {
 	if err != nil {
 		return err
 	}
-	// Many programs call create first, and retrieve after TopicExists. That must work without the permission to create.
-	if p := permissions(c.Request); !p.Allows(access.Manage, name) && p.Allows(access.See, name) && svc.exists(ctx, name) {
+	// Many programs call create first, some for each event, and retrieve after TopicExists. That must work without the
+	// permission to create, and while the cluster can store no change.
+	exists := svc.stillExists
+	p := permissions(c.Request)
+	if !p.Allows(access.Manage, name) {
+		exists = svc.exists
+	}
+	if p.Allows(access.See, name) && exists(ctx, name) {
 		return proto.TopicExists(name)
 	}
+
 	if _, err := svc.propose(ctx, c.Request, fsm.CreateTopic{Name: name}); err != nil {
 		return err
 	}
@@ -79,6 +86,15 @@ func (svc *Service) exists(ctx context.Context, name string) bool {
 		svc.config.AwaitQuorum(ctx)
 	}
 	return svc.cluster.View().Graph.ID(name) != 0 || svc.fresh(ctx).Graph.ID(name) != 0
+}
+
+// stillExists reports whether this node's replica has a topic. If there is a leader, it asks that before it says yes.
+func (svc *Service) stillExists(ctx context.Context, name string) bool {
+	if svc.cluster.View().Graph.ID(name) == 0 {
+		return false
+	}
+	leader, _ := svc.leader()
+	return leader == "" || svc.fresh(ctx).Graph.ID(name) != 0
 }
 
 func (svc *Service) returnTopic(c *server.Call, name string) error {

@@ -29,6 +29,36 @@ func TestCreateOrRetrieveIsIdempotent(t *testing.T) {
 	})
 }
 
+func TestCreateOfAnExistingTopicNeedsNoChange(t *testing.T) {
+	for _, leader := range []string{"n1", ""} {
+		memnet.Test(t, func(t *testing.T) {
+			g := newGroup(t, "IceStorm", makeTopics("x")...)
+			c := startService(t, g, func(c *Config) { c.Leader = func() (string, uint64) { return leader, 1 } }).dial(t)
+			g.Fail(errNoQuorum)
+
+			if got := outcomes(c.call(manager, "create", proto.ModeNormal, str("x"))); got != "exists" {
+				t.Errorf("with the leader %q: got %s", leader, got)
+			}
+			if r := c.call(manager, "create", proto.ModeNormal, str("y")); r.Text != errNoQuorum.Error() {
+				t.Errorf("a new topic got %v %q", r.Status, r.Text)
+			}
+		})
+	}
+}
+
+func TestCreateSucceedsAfterADestroyThatTheNodeHasYetToApply(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newGroup(t, "IceStorm", makeTopics("x")...)
+		g.ahead = []fsm.Op{fsm.DestroyTopic{Name: "x"}}
+		c := startService(t, g, func(c *Config) { c.Leader = func() (string, uint64) { return "n2", 1 } }).dial(t)
+
+		c.result(manager, "create", proto.ModeNormal, str("x"))
+		if g.View().Graph.ID("x") == 0 {
+			t.Error("the topic is missing")
+		}
+	})
+}
+
 func TestRetrieveAllFailsIfReplyExceedsLimit(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t, "IceStorm")
