@@ -20,6 +20,7 @@ const (
 	Relay          Code = "relay"
 	Certificate    Code = "certificate"
 	Reload         Code = "reload"
+	Transient      Code = "transient"
 	StatusHangs    Code = "status_hangs"
 )
 
@@ -133,6 +134,12 @@ var table = []Entry{
 		Remedy:  "Run `floe status`, which names the setting. Restart the node, or correct the file and reload.",
 	},
 	{
+		Code:    Transient,
+		Meaning: "In the last ten minutes, a transient IceStorm service refused an access rule or a durable policy, also in a dry run.",
+		Risk:    "If a script sets the service up, it may admit everyone and lack its links.",
+		Remedy:  "Run `floe status`. Replace `Transient` with `LMDB.Path`, and restart floe and then its Ice programs.",
+	},
+	{
 		Code:    StatusHangs,
 		Meaning: "A check for problems does not return, usually because a disk hangs.",
 		Risk:    "The result of that check is outdated, so it can hide a problem.",
@@ -184,7 +191,7 @@ var table = []Entry{
 	{
 		Code:    Advice,
 		Warning: true,
-		Meaning: "The nodes' clocks differ, a setting has no effect, an event's cost is no integer, Ice subscribers have no listener, old files are set aside, submgr does not list a subscription, or an RMR application should register or restart.",
+		Meaning: "The nodes' clocks differ, a setting has no effect, a transient service refused one earlier, an event's cost is no integer, Ice subscribers have no listener, old files are set aside, submgr does not list a subscription, or an RMR application should register or restart.",
 		Risk:    "Certificates and tokens end at the wrong time, events cross the wrong links, the files take space, and the application may have wrong routes.",
 		Remedy:  "Run `floe status`, which names the remedy.",
 	},

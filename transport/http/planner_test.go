@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
@@ -144,7 +145,7 @@ func TestUndoSparesLinksAndSettingsThatChangedAgain(t *testing.T) {
 }
 
 func TestTransientNodeRefusesInADryRunWhatItWouldForget(t *testing.T) {
-	w, other := newFixture(t, func(c *floehttp.Config) { c.Transient = &transient.Service{} }), newFixture(t)
+	w, other := newFixture(t, func(c *floehttp.Config) { c.Transient = &transient.Service{Log: hclog.NewNullLogger()} }), newFixture(t)
 	other.ApplyFiles(t, apitest.Files("g", "policy set A --durable"))
 	backup := other.Send(t, "GET", "/v1/backup", nil).Body.String()
 

@@ -106,6 +106,14 @@ var codeCauses = map[finding.Code]func(*testing.T, *floetest.Node) (remedy func(
 		harness.WriteFile(t, file, "garbage")
 		return func() { harness.WriteFile(t, file, valid) }
 	},
+	finding.Transient: func(t *testing.T, n *floetest.Node) func() {
+		n.Stop()
+		noError(t, os.RemoveAll(n.Dir)) // a node with data is not transient
+		n.Start("--ice-config", harness.TempFile(t, "IceStorm.Transient=1\n"))
+		n.WaitReady()
+		n.Floe("apply", harness.TempFile(t, "create A B; link A B; policy set A --durable"))
+		return func() { restartWithFlags(t, n) }
+	},
 	finding.Reload: func(t *testing.T, n *floetest.Node) func() {
 		file := harness.TempFile(t, "")
 		restartWithFlags(t, n, "--config", file)

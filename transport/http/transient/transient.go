@@ -6,6 +6,9 @@ package transient
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
 	"floe/topics"
@@ -19,6 +22,9 @@ type Service struct {
 	Name string
 	// Property is the Ice property that makes it transient, and PathProperty the one that would give it a directory.
 	Property, PathProperty string
+	Log                    hclog.Logger
+
+	last atomic.Pointer[refused]
 }
 
 // Check returns a *[fsm.Refusal] if op, or a part of it, sets something that must outlast a restart. An op does not show the
@@ -81,6 +87,7 @@ func (s *Service) CheckRestored(after *fsm.View) error {
 }
 
 func (s *Service) refusal(what string) error {
+	s.note(what)
 	detail := fmt.Sprintf("a restart would forget %s, so nothing was changed. Replace %s with %s=DIR, and restart floe and "+
 		"then its Ice programs", what, s.Property, s.PathProperty)
 	return &fsm.Refusal{Kind: ErrTransient, Name: s.Name, Detail: detail}

@@ -2,17 +2,27 @@ package transient_test
 
 import (
 	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/scripts/floetest/apitest"
+	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
 	"floe/transport/http/transient"
 )
 
-var service = &transient.Service{Name: "Bus", Property: "Bus.Transient", PathProperty: "Bus.LMDB.Path"}
+func newService(log io.Writer) *transient.Service {
+	logger := hclog.New(&hclog.LoggerOptions{Output: log})
+	return &transient.Service{Name: "Bus", Property: "Bus.Transient", PathProperty: "Bus.LMDB.Path", Log: logger}
+}
+
+var service = newService(io.Discard)
 
 func TestServiceRefusesExactlyWhatMustOutlastARestart(t *testing.T) {
 	grant := access.Grant{Who: "cert:a"}
@@ -70,4 +80,35 @@ func TestServiceRefusesARestoreThatBringsAccessRulesOrDurableTopics(t *testing.T
 			t.Errorf("%+v: a persistent node got %v", c.op, err)
 		}
 	}
+}
+
+func TestRefusalIsAProblemAndThenAWarning(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		s := newService(&log)
+		expect := func(code finding.Code, lines int) {
+			t.Helper()
+			found := s.Findings()
+			if len(found) != 1 || found[0].Code != code || !strings.Contains(found[0].Text, "refused grants") {
+				t.Errorf("got %v, want the code %s", found, code)
+			}
+			if got := strings.Count(log.String(), "[ERROR]"); got != lines {
+				t.Errorf("got %d errors, want %d:\n%s", got, lines, &log)
+			}
+		}
+		refuse := func() { _ = s.Check(fsm.SetGrant{}) }
+
+		if err := s.Check(fsm.Link{From: "a", To: "b"}); err != nil || s.Findings() != nil || (*transient.Service)(nil).Findings() != nil {
+			t.Fatalf("an accepted change got %v, and raised %v", err, s.Findings())
+		}
+		refuse()
+		refuse()
+		time.Sleep(9 * time.Minute)
+		expect(finding.Transient, 1)
+
+		time.Sleep(time.Minute)
+		expect(finding.Advice, 1)
+		refuse()
+		expect(finding.Transient, 2)
+	})
 }

@@ -30,19 +30,19 @@ func (n *Node) audited() audited { return audited{n.cluster, n.audit, n.changes,
 
 // proposeIfKept proposes op, unless the node is transient and must not forget what op sets.
 func (n *Node) proposeIfKept(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
-	if err := n.options.transientService().Check(op); err != nil {
+	if err := n.transient.Check(op); err != nil {
 		return fsm.Result{}, err
 	}
 	return n.cluster.Propose(ctx, op, from)
 }
 
 // transientService returns nil if the node keeps its state.
-func (o *options) transientService() *transient.Service {
+func (o *options) transientService(log hclog.Logger) *transient.Service {
 	s := &o.IceService
 	if s.Transient == nil {
 		return nil
 	}
-	return &transient.Service{Name: s.Name, Property: s.Transient.Name, PathProperty: s.PathProperty()}
+	return &transient.Service{Name: s.Name, Property: s.Transient.Name, PathProperty: s.PathProperty(), Log: log}
 }
 
 // newChanges returns the histogram of change latencies. Its buckets range from 1 ms (a fast disk) to 16 s (longer than

@@ -24,6 +24,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/federation"
 	"floe/transport/http"
+	"floe/transport/http/transient"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
 	"floe/transport/ice/discovery"
@@ -49,8 +50,9 @@ type Node struct {
 	gate    *gate
 	started time.Time
 
-	tls         *certs.Source // nil without certificates
-	iceTLS      *certs.Source // for Ice over ssl; nil without certificates
+	transient   *transient.Service // nil if the node keeps its state
+	tls         *certs.Source      // nil without certificates
+	iceTLS      *certs.Source      // for Ice over ssl; nil without certificates
 	byPeer      peerCounters
 	port        *wire.Port
 	sockets     *sockets
@@ -118,6 +120,7 @@ func New(c Config) (*Node, error) {
 	}
 	n.log, n.audit = newLoggers(o)
 	n.limitMemory()
+	n.transient = o.transientService(n.log)
 	n.denials = newDenials(n.audit)
 	n.gate = newGate(n.log.Named("access"))
 	n.gate.secure.listWaivesCertificate = !n.options.IceBox && n.options.IceService.Communicator.SSL == nil
@@ -298,7 +301,7 @@ func (n *Node) makeHTTP() error {
 		Program:        n.options.Version,
 		PeerAddress:    peerAddress,
 		FindOriginal:   n.findOriginal,
-		Transient:      n.options.transientService(),
+		Transient:      n.transient,
 		MayScrape:      n.mayScrape,
 
 		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes, n.denials.counts,

@@ -22,6 +22,7 @@ func (n *Node) makeStatus() error {
 	s.addMixed("the backlogs and the spool", n.hub.Findings)
 	s.add("the node's certificates", finding.Certificate, n.tlsProblems)
 	s.add("the reloaded configuration", finding.Reload, n.options.reloadProblems)
+	s.addMixed("the transient service", n.transient.Findings)
 	s.add("--nbi-config", finding.Routes, n.files.platform.Problems)
 	s.add("--routes-file", finding.Routes, n.files.routes.Problems)
 	s.add("the RMR receivers", finding.AppUnreachable, n.prober.ReceiverProblems)
