@@ -149,7 +149,7 @@ func drillUpgrade(d *drill) {
 			d.check(step+" "+id, failover)
 		}
 	}
-	d.run(upgrade.quote("floe backup floe.backup"))
+	d.run(upgrade.quote("floe backup before-upgrade.backup"))
 	savedRoute := d.rmr.route()
 	restart("upgrade", newPath, "n1", "n2")
 	downgrade := d.open("upgrades.md#downgrade")
@@ -163,7 +163,7 @@ func drillUpgrade(d *drill) {
 	d.runLines("stop n1\nstop n2\nstop n3\nrm -r n1 n2 n3")
 	d.allowRouteChange()
 	for _, dir := range []string{"n1", "n2", "n3"} {
-		d.run(strings.Replace(downgrade.quote("floe restore floe.backup --data DIR"), "DIR", dir, 1) + " " + downgrade.quote("--take-over"))
+		d.run(strings.Replace(downgrade.quote("floe restore before-upgrade.backup --data DIR"), "DIR", dir, 1) + " " + downgrade.quote("--take-over"))
 	}
 	d.run("export " + oldPath)
 	bootstrap.follow()

@@ -55,11 +55,11 @@ func (d *drill) downgradeIceBox(dirs []string) {
 	}
 
 	d.addIceClients("BeforeBackup")
-	d.run(older + " backup floe.backup --ice-config " + config)
+	d.run(older + " backup before-upgrade.backup --ice-config " + config)
 	upgrade()
 	d.runLines(stopAll)
 	for _, dir := range dirs {
-		d.run(section(dir).quote("floe restore floe.backup --data db/floe --yes"))
+		d.run(section(dir).quote("floe restore before-upgrade.backup --data db/floe --yes"))
 	}
 	restart(older)
 	d.check("downgrade by a restore", outage)

@@ -27,6 +27,7 @@ var flagProperties = strings.NewReplacer(
 	"--tls-ca", "Floe.TlsCa",
 	"--tls-cert", "Floe.TlsCert",
 	"--tls-key", "Floe.TlsKey",
+	"cert node --id", "cert node --id",
 	"--id ", "Floe.Id ",
 	"another --id", "another Floe.Id",
 	"another --data", "another Floe.Data",

@@ -35,6 +35,13 @@ func TestErrorsOfAReplicaNamePropertiesInsteadOfFlags(t *testing.T) {
 	}
 }
 
+func TestAdviceKeepsTheFlagsOfOtherCommands(t *testing.T) {
+	const advice = "issue a certificate with `floe cert node --id n1`"
+	if got := (&Launch{InPlace: true}).reword(advice); got != advice {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestOnlyTheDirectoryOfAnotherReplicaSuggestsRenumbering(t *testing.T) {
 	for dir, want := range map[string]bool{"db/floe-4": true, "db/floe-2": false, "db/floe": false, "floe-data": false} {
 		nodeID := new(iceconfig.Entry)
