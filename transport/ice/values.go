@@ -2,6 +2,7 @@ package ice
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"floe/cluster/wake"
@@ -33,7 +34,7 @@ func holderOf(v *fsm.View, name string) holder {
 	return holder{id, since}
 }
 
-// closeWhenValuesBegin arranges to close a link's connection if its target gains the policy --latest, or is created again with it.
+// closeWhenValuesBegin arranges to close a link's connection if its target gains the policy --latest, or is created again or restored with it.
 // A link that carries values sends them all again on a new connection, and has no other way to learn that they are missing.
 func (svc *Service) closeWhenValuesBegin(r *server.Request, topic string) {
 	if r.HasCloseIf(topic) {
@@ -41,9 +42,14 @@ func (svc *Service) closeWhenValuesBegin(r *server.Request, topic string) {
 	}
 
 	was := holderOf(svc.cluster.View(), topic)
+	var interrupted atomic.Bool // a restore can bring the same holder back, without its values
 	r.CloseIf(topic, func() bool {
 		is := holderOf(svc.cluster.View(), topic)
-		return is != was && is != holder{}
+		if is == (holder{}) {
+			interrupted.Store(true)
+			return false
+		}
+		return is != was || interrupted.Load()
 	})
 }
 

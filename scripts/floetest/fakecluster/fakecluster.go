@@ -100,6 +100,11 @@ func (*Cluster) RecordFailure(fsm.Op, string, time.Time, error) {}
 // Commit applies op as if another node had proposed it: it is neither recorded nor affected by Fail and Intercept.
 func (c *Cluster) Commit(op fsm.Op) (fsm.Result, error) { return c.commit(fsm.Command{Op: op}) }
 
+// CommitRequest is like Commit for a request with that id, from which a new topic's id is derived.
+func (c *Cluster) CommitRequest(id fsm.RequestID, op fsm.Op) (fsm.Result, error) {
+	return c.commit(fsm.Command{Op: op, Request: id})
+}
+
 // CommitAt is like Commit, for a command that has a time.
 func (c *Cluster) CommitAt(at time.Time, op fsm.Op) (fsm.Result, error) {
 	return c.commit(fsm.Command{Op: op, Time: at.UnixNano()})
