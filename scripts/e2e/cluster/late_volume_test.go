@@ -136,7 +136,7 @@ func TestNodeReportsADataDirectoryThatAnEmptyOneHides(t *testing.T) {
 	n.WaitReady()
 
 	v.unmount()
-	awaitProblem(n, "was deleted or replaced")
+	awaitProblem(n, "was moved, deleted or replaced")
 	v.mount()
 	n.WaitStatus("without problems", func(s api.Status) bool { return len(s.Problems) == 0 })
 	n.Stop()

@@ -71,6 +71,6 @@ func (n *Node) dataDirProblems() []string {
 	if !n.held.data.Hidden() {
 		return nil
 	}
-	return []string{fmt.Sprintf("the data directory %s was deleted or replaced, so the next start will not find this node's state; "+
+	return []string{fmt.Sprintf("the data directory %s was moved, deleted or replaced, so a start at that path will not find this node's state; "+
 		"unmount what hides it, or run floe backup before you stop the node", n.options.DataDir)}
 }

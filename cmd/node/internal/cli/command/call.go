@@ -17,6 +17,7 @@ type Call struct {
 	Instances []string
 
 	confirmed         bool // the user has agreed to a question
+	scoped            bool // a change was sent with the scope of its plan
 	wideningConfirmed bool // see Preview.Widens
 }
 

@@ -99,6 +99,7 @@ func (s *Session) Agreed(c *Call, scope string) *client.Client {
 	if !c.confirmed {
 		return s.Client
 	}
+	c.scoped = true
 	return s.Client.Within(scope)
 }
 
@@ -123,11 +124,20 @@ func (s *Session) RunFlow(c *Call, f Flow) error {
 	err = s.ObtainConsent(c, p)
 	switch {
 	case err == nil:
-		return f.Commit(true)
+		return adviseOnOutdatedPlan(c, f.Commit(true))
 	case p.Alternative != "":
 		return fmt.Errorf("%w; %s", err, p.Alternative)
 	}
 	return err
+}
+
+// adviseOnOutdatedPlan names the way on for a cluster that changes faster than a user can answer.
+func adviseOnOutdatedPlan(c *Call, err error) error {
+	refusal, _ := errors.AsType[*api.Error](err)
+	if !c.scoped || refusal == nil || refusal.Kind != api.Changed {
+		return err
+	}
+	return fmt.Errorf("%w, or give --yes to skip the question", err)
 }
 
 // dryRunError corrects the error of an interrupted dry run. The client sends it as a change, but its outcome is known.

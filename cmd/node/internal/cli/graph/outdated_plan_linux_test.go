@@ -8,7 +8,7 @@ import (
 )
 
 func TestYesOnATerminalPermitsNoMoreThanThePlanShowed(t *testing.T) {
-	const refused, succeeded = `(?s)no longer matches its plan.*exit 1`, `exit 0`
+	const refused, succeeded = `(?s)no longer matches its plan.*or give --yes.*exit 1`, `exit 0`
 	backup := t.TempDir() + "/backup"
 	_, address := clitest.StartNode(t, "--stop-timeout", "100ms")
 	env := []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=1m", "XDG_STATE_HOME=" + t.TempDir(), "TERM=xterm"}
