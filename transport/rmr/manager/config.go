@@ -42,6 +42,9 @@ type Config struct {
 	Member func() bool
 	// AwaitStart waits until this node accepts RMR messages, and reports false if its start is aborted; nil means at once.
 	AwaitStart func(ctx context.Context) bool
+	// AwaitedFile describes a file that has yet to give the cluster its first routes, or returns "". No table is sent until
+	// then, because it would replace the apps' seed tables with a part of the routes. It may be nil.
+	AwaitedFile func(*fsm.View) string
 	// Presence discards what this node observed before a cut or a pause. It may be nil.
 	Presence *presence.Watch
 	// Lease is how long a node may push unsolicited tables after it last renewed its lease: 1 s if zero, at least 500
@@ -120,6 +123,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.AwaitStart == nil {
 		c.AwaitStart = func(context.Context) bool { return true }
+	}
+	if c.AwaitedFile == nil {
+		c.AwaitedFile = func(*fsm.View) string { return "" }
 	}
 	if c.Dial == nil {
 		c.Dial = new(resolve.Dialer).DialContext

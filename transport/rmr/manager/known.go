@@ -107,9 +107,16 @@ func hasForgottenSubscription(v *fsm.View, a fsm.App) bool {
 // Warnings describes states that an operator may have intended, but should know about.
 func (m *Manager) Warnings() []string { return m.codedWarnings().Warnings() }
 
-// Findings returns the texts of [Manager.Problems] and [Manager.Warnings] with their codes.
+// Findings returns the texts of [Manager.Problems] and [Manager.Warnings] with their codes. It also reports routes that are
+// held back for [Config.AwaitedFile].
 func (m *Manager) Findings() finding.List {
-	return append(finding.Of(finding.AppUnreachable, m.Problems()...), m.codedWarnings()...)
+	all := finding.Of(finding.AppUnreachable, m.Problems()...)
+	v := m.cfg.Cluster.View()
+	if file := m.cfg.AwaitedFile(v); file != "" && v.Routes.State().Table.Len() > 0 {
+		all.Add(finding.Routes, "RMR applications get no table, and use their seed files or wait, until "+file+
+			" is loaded; correct that file, or use floe routes load")
+	}
+	return append(all, m.codedWarnings()...)
 }
 
 func (m *Manager) codedWarnings() (all finding.List) {

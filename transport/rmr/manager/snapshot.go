@@ -54,12 +54,16 @@ const (
 	maxSnapshotInterval = time.Second
 )
 
-// refreshSnapshot brings the snapshot up to the current view, and returns both.
+// refreshSnapshot brings the snapshot up to the current view, and returns both. The snapshot is nil while there is
+// no table to send.
 func (m *Manager) refreshSnapshot() (*fsm.View, *snapshot) {
 	m.refreshing.Lock()
 	defer m.refreshing.Unlock()
 	v := m.cfg.Cluster.View()
-	snap := newSnapshot(m.snapshot.Load(), v, m.node)
+	var snap *snapshot
+	if m.cfg.AwaitedFile(v) == "" {
+		snap = newSnapshot(m.snapshot.Load(), v, m.node)
+	}
 	m.snapshot.Store(snap)
 	return v, snap
 }

@@ -56,6 +56,7 @@ func (n *Node) makeRMR() error {
 	if err != nil {
 		return err
 	}
+	n.files.first = &filesync.FirstRoutes{Flag: n.options.firstRoutesFlag(), Cluster: n.audited()}
 	batched := n.audited()
 	batched.propose = manager.BatchProposals(n.cluster)
 	n.manager = manager.New(manager.Config{
@@ -65,6 +66,7 @@ func (n *Node) makeRMR() error {
 		AwaitStart: func(ctx context.Context) bool { return n.standing.awaitStart(ctx) == stageStarted },
 		Presence:   n.presence, Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
 		Connections: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress, Observer: n.prober.Observer(),
+		AwaitedFile: n.files.first.Awaited,
 	})
 	n.files.routes = &filesync.Routes{
 		Path: n.options.RoutesFile, Limit: RoutesLimit, Cluster: n.audited(), Log: n.log,

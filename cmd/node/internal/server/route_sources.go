@@ -21,6 +21,20 @@ func readRtmgr(now *derive.Facts, texts []string) (http.OldManager, error) {
 type routeFiles struct {
 	platform *filesync.Platform
 	routes   *filesync.Routes
+	first    *filesync.FirstRoutes
+}
+
+// firstRoutesFlag returns the flag that names the file with the cluster's first routes, or "".
+func (c RMRConfig) firstRoutesFlag() string {
+	switch {
+	case c.RoutesFile != "":
+		return filesync.RoutesFlag
+	case c.NBIConfig != "":
+		return filesync.PlatformFlag
+	case c.SeedRoutes != "":
+		return filesync.SeedFlag
+	}
+	return ""
 }
 
 // runSources watches the route files and polls the RIC's managers for its inventory.
@@ -28,6 +42,7 @@ func (n *Node) runSources(ctx context.Context) error {
 	ctx = fsm.WithAutomatic(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	wg.Go(func() { n.files.first.Announce(ctx) })
 	wg.Go(func() { n.files.routes.Run(ctx) })
 	// Apply the configuration first. Routes derived without it would lack the platform's routes.
 	n.files.platform.Apply(ctx)

@@ -1,0 +1,110 @@
+package filesync
+
+import (
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/fsm"
+	"floe/routing"
+	"floe/routing/derive"
+	"floe/scripts/floetest/fakecluster"
+)
+
+func commit(t *testing.T, s *fakecluster.Cluster, op fsm.Op) {
+	t.Helper()
+	if _, err := s.Commit(op); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func loadOf(text string) fsm.Op {
+	return fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(routing.Parse(text, routing.Options{}).Update)}
+}
+
+// newSubscribedState returns a cluster whose only routes are those of a subscription.
+func newSubscribedState(t *testing.T) *fakecluster.Cluster {
+	s := newState(t)
+	commit(t, s, fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 1, Supports: fsm.ProgramVersion}})
+	commit(t, s, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Subscribe, SubID: 1, Endpoint: "x:1"}}})
+	return s
+}
+
+func wantAwaited(t *testing.T, f *FirstRoutes, want string) {
+	t.Helper()
+	if got := f.Awaited(f.Cluster.View()); got != want {
+		t.Errorf("node %s awaits %q, want %q", f.Cluster.ID(), got, want)
+	}
+}
+
+func TestAllNodesAwaitARoutesFileUntilItIsLoaded(t *testing.T) {
+	const emptyTable = "newrt|start\nnewrt|end\n"
+	for _, text := range []string{tableTo("a"), emptyTable} {
+		s := newSubscribedState(t)
+		routes := newRoutes(t, member{s, "n1"})
+		own := &FirstRoutes{Flag: RoutesFlag, Cluster: routes.Cluster}
+		other := &FirstRoutes{Cluster: member{s, "n2"}}
+		wantAwaited(t, own, "--routes-file")
+		wantAwaited(t, other, "")
+
+		own.Announce(t.Context())
+		other.Announce(t.Context())
+		routes.step(t.Context()) // the file is missing
+		edit(t, routes, tableTo("no host"), 1, 2)
+		commit(t, s, loadOf("meid_map|start\nmme_ar|a:1|gnb\nmeid_map|end|1\n"))
+		wantAwaited(t, own, "--routes-file")
+		wantAwaited(t, other, "--routes-file of node n1")
+
+		edit(t, routes, text, 2, 2)
+		wantAwaited(t, own, "")
+		wantAwaited(t, other, "")
+	}
+}
+
+func TestRoutesFromAnotherSourceEndTheWait(t *testing.T) {
+	config := derive.Config{MessageTypes: []derive.MessageType{{Name: "X"}}}
+	configure := fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetConfig, Config: &config}}}
+	for _, flag := range []string{RoutesFlag, PlatformFlag, SeedFlag} {
+		for _, op := range []fsm.Op{loadOf(tableTo("a")), configure} {
+			s := newSubscribedState(t)
+			f := &FirstRoutes{Flag: flag, Cluster: member{s, "n1"}}
+			wantAwaited(t, f, "--"+flag)
+
+			commit(t, s, op)
+			wantAwaited(t, f, "")
+			index := s.View().Index
+			f.Announce(t.Context())
+			if s.View().Index != index {
+				t.Errorf("--%s was announced to a cluster that has routes", flag)
+			}
+		}
+	}
+}
+
+func TestPlatformIsAwaitedIfItIsRefusedButNotIfItIsEmpty(t *testing.T) {
+	for want, config := range map[string]derive.Config{"--nbi-config": {MessageTypes: []derive.MessageType{{}}}, "": {}} {
+		n1 := member{newSubscribedState(t), "n1"}
+		(&Platform{Path: "f", Config: config, Cluster: n1, Log: hclog.NewNullLogger()}).Apply(t.Context())
+		wantAwaited(t, &FirstRoutes{Flag: PlatformFlag, Cluster: n1}, want)
+	}
+}
+
+func TestSeedIsNotAwaitedAgainWhenTheTableIsEmptied(t *testing.T) {
+	s := newSubscribedState(t)
+	commit(t, s, loadOf(tableTo("a")))
+	commit(t, s, loadOf("newrt|start\nnewrt|end\n"))
+	wantAwaited(t, &FirstRoutes{Flag: SeedFlag, Cluster: member{s, "n1"}}, "")
+}
+
+func TestFileIsNotAwaitedOnceItsNodeHasDroppedTheFlagOrIsNoMember(t *testing.T) {
+	s := newSubscribedState(t)
+	other := &FirstRoutes{Cluster: member{s, "n2"}}
+	(&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n3"}}).Announce(t.Context())
+	wantAwaited(t, other, "")
+
+	(&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}).Announce(t.Context())
+	restarted := &FirstRoutes{Cluster: member{s, "n1"}}
+	wantAwaited(t, restarted, "")
+	restarted.Announce(t.Context())
+	wantAwaited(t, other, "")
+}
