@@ -60,8 +60,8 @@ type Config struct {
 	FrameTimeout time.Duration
 	// ConnectTimeout limits one attempt to connect to an endpoint, including the DNS lookup. The default is 3 s.
 	ConnectTimeout time.Duration
-	// The delay after a failed connection attempt starts at Backoff and doubles up to MaxBackoff. The defaults are 1 s
-	// and 10 s.
+	// The delay after a failed connection attempt is Backoff while messages wait, and otherwise grows to MaxBackoff. The
+	// defaults are 1 s and 10 s.
 	Backoff, MaxBackoff time.Duration
 	// IdleTimeout is how long an unused connection stays open if no route names its endpoint. The default is 1 minute.
 	IdleTimeout time.Duration

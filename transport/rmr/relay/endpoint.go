@@ -28,7 +28,7 @@ type endpoint struct {
 	// Guarded by outbox.mu.
 	connecting bool
 	backoff    wake.Backoff
-	retryDelay time.Duration // before the next connection attempt; 0 unless the last one failed
+	retryDelay time.Duration // the longest wait for the next connection attempt; 0 unless the last one failed
 	lastErr    error
 	unacked    int           // the socket's unacknowledged bytes at the last noteReading
 	stop       chan struct{} // closed by retire
@@ -92,17 +92,31 @@ func (e *endpoint) markSlow() {
 
 // awaitRetry waits until the next connection attempt is due. It returns false if the endpoint or the relay closes.
 func (e *endpoint) awaitRetry() bool {
-	e.mu.Lock()
-	delay := e.retryDelay
-	e.mu.Unlock()
-	if delay > 0 {
-		wake.After(e.relay.ctx, delay, e.stop)
+	step := e.relay.cfg.Backoff
+	for waited := time.Duration(0); !e.isRetryDue(waited) && !e.isStopped(); waited += step {
+		wake.After(e.relay.ctx, step, e.stop)
 	}
+	return !e.isStopped()
+}
+
+// isRetryDue reports whether the endpoint has waited long enough since its last failure. The delay does not grow while
+// messages wait, in the queue or possibly in a link's backlog, because they would arrive that much older.
+func (e *endpoint) isRetryDue(waited time.Duration) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.counts.Queued > 0 || e.mayBeRestarting {
+		return waited >= min(e.retryDelay, e.relay.cfg.Backoff)
+	}
+	return waited >= e.retryDelay
+}
+
+// isStopped reports whether the endpoint is retired or the relay has closed.
+func (e *endpoint) isStopped() bool {
 	select {
 	case <-e.stop:
-		return false
+		return true
 	default:
-		return e.relay.ctx.Err() == nil
+		return e.relay.ctx.Err() != nil
 	}
 }
 
@@ -175,19 +189,14 @@ func (e *endpoint) dialFailed(err error) bool {
 	return true
 }
 
-// scheduleRetry records a failed connection attempt, and sets the delay before the next one. One attempt is made at
-// restartDeadline, so that a link does not give up an application that has returned by then.
+// scheduleRetry records a failed connection attempt, and sets the delay before the next one.
 func (e *endpoint) scheduleRetry() {
 	now := time.Now()
 	if e.retryDelay == 0 {
 		e.restartDeadline = now.Add(readingTime)
 	}
 	e.mayBeRestarting = now.Before(e.restartDeadline)
-
 	e.retryDelay = e.backoff.Next()
-	if e.mayBeRestarting {
-		e.retryDelay = min(e.retryDelay, e.restartDeadline.Sub(now))
-	}
 }
 
 // idle reports whether no message has been offered within IdleTimeout.

@@ -2,8 +2,11 @@ package relay_test
 
 import (
 	"bytes"
+	"context"
+	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -148,6 +151,51 @@ func testWithdrawnMemberIsSkipped(t *testing.T) {
 	_ = n.Send(new(text(1, "")))
 	receive(t, a)
 	receive(t, b)
+}
+
+func TestEndpointThatReturnsAfterALongOutageGetsFreshMessagesAtOnce(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		to := memnet.RefusingAddress(t)
+		n := start(t, relay.Config{})
+		n.load(t, "mse | 1 | -1 | "+to)
+		sender := newClient("s:1")
+		const last = 31
+		for second := range last + 1 {
+			send(t, sender, n.rmr, text(1, strconv.Itoa(second)))
+			if second == 0 {
+				time.Sleep(time.Second / 2) // keep the messages apart from the attempts
+			}
+			if second < last {
+				time.Sleep(time.Second)
+			}
+		}
+
+		returned := time.Now()
+		m := parse(t, rawAppAt(t, to).next(t))
+		if took := time.Since(returned); string(m.Payload) != strconv.Itoa(last) || took > time.Second {
+			t.Errorf("got message %s after %v, want message %d within 1s", m.Payload, took, last)
+		}
+	})
+}
+
+func TestDeadEndpointWithoutWaitingMessagesIsDialedSeldom(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var dials atomic.Int32
+		n := start(t, relay.Config{})
+		n.SetDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+			dials.Add(1)
+			return memnet.For(t).DialContext(ctx, network, address)
+		})
+		n.load(t, "mse | 1 | -1 | "+memnet.RefusingAddress(t))
+		send(t, newClient("s:1"), n.rmr, text(1, ""))
+		time.Sleep(15 * time.Second)
+
+		dials.Store(0)
+		time.Sleep(40 * time.Second)
+		if got := dials.Load(); got != 4 {
+			t.Errorf("%d attempts in 40s, want 4", got)
+		}
+	})
 }
 
 // An application's message for an unreachable endpoint waits for the next connection attempt.
