@@ -45,6 +45,9 @@ type Config struct {
 	// Unreachable returns the RMR applications that the route manager has dialed in vain. If it is nil, ?wait=applied also
 	// waits for replicas that have vanished.
 	Unreachable func(ctx context.Context) []string
+	// MayStayAway reports whether an application need not return, so that ?wait=applied skips it while it is unreachable. It
+	// may be nil.
+	MayStayAway func(*fsm.View, fsm.App) bool
 	// CommitWithin limits how long a request waits for its commit. The default is 1.8 s, because submgr waits 2 s and
 	// does not retry.
 	CommitWithin time.Duration

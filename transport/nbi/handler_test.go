@@ -383,6 +383,33 @@ func TestWaitOmitsOnlyAnUnreachableReplicaWhoseSiblingHasTheChange(t *testing.T)
 	}
 }
 
+func TestWaitOmitsAnAppThatMayStayAwayOnlyWhileItIsUnreachable(t *testing.T) {
+	for name, c := range map[string]struct {
+		app         string
+		unreachable []string
+		want        int
+	}{
+		"ended":       {app: "tool:1", unreachable: []string{"tool:1"}, want: 201},
+		"slow":        {app: "tool:1", want: 202},
+		"another app": {app: "a:1", unreachable: []string{"a:1"}, want: 202},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g := newGroup(t)
+			f := serve(t, nbi.Config{
+				Cluster:     g,
+				Unreachable: func(context.Context) []string { return c.unreachable },
+				MayStayAway: func(_ *fsm.View, a fsm.App) bool { return a.Name == "tool:1" },
+			})
+			g.must(t, fsm.RegisterApp{Name: c.app, Node: "n1"})
+
+			a := f.do("POST", "/handles/xapp-subscription-handle?wait=applied&timeout=2s", `{"address":"x","port":1,"subscription_id":1}`)
+			if a.code != c.want {
+				t.Errorf("response = %d %s, want %d", a.code, a.body, c.want)
+			}
+		})
+	}
+}
+
 func TestShutdownInterruptsWaitApplied(t *testing.T) {
 	memnet.Test(t, testShutdownInterruptsWaitApplied)
 }

@@ -90,21 +90,27 @@ func (s *Server) wait(ctx context.Context, version uint64, within time.Duration)
 	}
 }
 
-// behind returns the applications that lack version, or nil if those are only replicas that have vanished. Each rolling
-// deployment leaves such a record until it expires.
+// behind returns the applications that lack version, or nil if those are all unreachable and need not return. That holds
+// for a replica whose sibling has the version: each rolling deployment leaves such a record until it expires.
 func (s *Server) behind(ctx context.Context, version uint64) []string {
 	v := s.config.Cluster.View()
 	hasVersion := func(a fsm.App) bool { return a.Acked >= version && (a.Acked > 0 || !a.Dialed) }
+	isOptional := func(a fsm.App) bool {
+		if slices.ContainsFunc(v.Replicas(a.Endpoint()), hasVersion) {
+			return true
+		}
+		return s.config.MayStayAway != nil && s.config.MayStayAway(v, a)
+	}
 
 	var names []string
-	onlyReplicas := true
+	allOptional := true
 	for _, a := range v.Apps {
 		if !hasVersion(a) {
 			names = append(names, a.Name)
-			onlyReplicas = onlyReplicas && slices.ContainsFunc(v.Replicas(a.Endpoint()), hasVersion)
+			allOptional = allOptional && isOptional(a)
 		}
 	}
-	if len(names) == 0 || !onlyReplicas || s.config.Unreachable == nil {
+	if len(names) == 0 || !allOptional || s.config.Unreachable == nil {
 		return names
 	}
 

@@ -15,32 +15,50 @@ import (
 // and the alarm manager, request a table without being in any list, and rtmgr serves them.
 const platformPrefix = "service-ricplt-"
 
-// isKnown reports whether an app belongs to the RIC's platform, is in its inventory, or was added as a listener. The
-// host name of an inventory entry also covers the other processes of that host, as with rtmgr.
+// isKnown reports whether an app is listed. The host name of an inventory entry also covers the other processes of that
+// host, as with rtmgr.
 func isKnown(v *fsm.View, name string, control []string) bool {
-	announced := func(endpoint string) bool { return isAnnounced(v, endpoint) || isHostAnnounced(v, endpoint) }
+	return isListed(v, name, control) || isHostAnnounced(v, name, control)
+}
+
+// isListed reports whether an app belongs to the RIC's platform, is in its inventory, or was added as a listener.
+func isListed(v *fsm.View, name string, control []string) bool {
+	announced := func(endpoint string) bool { return isAnnounced(v, endpoint) }
 	listener := func(address string) bool { return slices.Contains(v.Listeners, address) }
 	endpoints := appaddr.Endpoints(fsm.App{Name: name, Control: control})
 	return strings.HasPrefix(name, platformPrefix) || slices.ContainsFunc(endpoints, announced) || slices.ContainsFunc(control, listener)
 }
 
-// isHostAnnounced reports whether an entry of the RIC inventory has the same short host name as endpoint.
-func isHostAnnounced(v *fsm.View, endpoint string) bool {
+// isKnownOnlyByHost reports whether an app is served only because an entry of the RIC inventory has its host name.
+func (c *Config) isKnownOnlyByHost(v *fsm.View, name string, control []string) bool {
+	return (c.inRIC(v) || c.KnownOnly) && !isListed(v, name, control) && isHostAnnounced(v, name, control)
+}
+
+// isHostAnnounced reports whether an entry of the RIC inventory has one of an app's host names.
+func isHostAnnounced(v *fsm.View, name string, control []string) bool {
 	programs := v.Routes.Facts.Programs()
-	for _, separator := range []string{".", ":"} {
-		i, _ := slices.BinarySearch(programs, shortHostName(endpoint)+separator)
-		if i < len(programs) && haveSameHostName(programs[i], endpoint) {
-			return true
+	for _, endpoint := range appaddr.Endpoints(fsm.App{Name: name, Control: control}) {
+		for _, separator := range []string{".", ":"} {
+			prefix := shortHostName(endpoint) + separator
+			i, _ := slices.BinarySearch(programs, prefix)
+			for ; i < len(programs) && strings.HasPrefix(programs[i], prefix); i++ {
+				if haveSameHostName(programs[i], endpoint) {
+					return true
+				}
+			}
 		}
 	}
 	return false
 }
 
-// haveSameHostName reports whether two endpoints have host names that agree up to the first dot. A Service can be named
-// with or without its namespace and domain.
+// haveSameHostName reports whether two endpoints have host names that are equal, or of which one adds labels to the other. A
+// Service can be named with or without its namespace and domain.
 func haveSameHostName(a, b string) bool {
-	name := shortHostName(a)
-	return name != "" && name == shortHostName(b)
+	if !hasHostName(a) || !hasHostName(b) {
+		return false
+	}
+	a, b = appaddr.Host(a)+".", appaddr.Host(b)+"."
+	return strings.HasPrefix(a, b) || strings.HasPrefix(b, a)
 }
 
 // shortHostName returns an endpoint's host name up to the first dot. It returns "" for an IP address, because unrelated

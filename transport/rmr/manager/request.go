@@ -69,6 +69,10 @@ func (m *Manager) handleRequest(c *conn, frame []byte, msg *proto.Message) error
 		m.logIgnored(name, repeated)
 		return nil
 	}
+	if !repeated && m.cfg.isKnownOnlyByHost(v, name, control) {
+		m.log.Info("app has the host name of a registered app, and gets the platform's table; "+
+			"to keep a seed file, start it with RMR_RTG_SVC=-1", "app", name)
+	}
 	m.counters.requests.Add(1)
 	posted := m.post(m.sessionName(name, control), &tableRequest{c, control})
 	if !posted {

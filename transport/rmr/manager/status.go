@@ -90,8 +90,15 @@ func (m *Manager) ExpectedApps() []AppStatus {
 	v := m.cfg.Cluster.View()
 	return slices.DeleteFunc(m.Apps(), func(st AppStatus) bool {
 		a, found := v.App(st.Name)
-		return found && !st.Connected && !m.isExpected(v, a)
+		return found && !st.Connected && (!m.isExpected(v, a) || m.IsEndedGuest(v, a))
 	})
+}
+
+// IsEndedGuest reports whether an app has vacated its addresses, and is a guest: a process that is known only by its host
+// name, such as a tool in an xApp's pod. Nothing says that a guest should return. Its record stays all the same, so that the
+// status names one that a sidecar's restart has only cut off.
+func (m *Manager) IsEndedGuest(v *fsm.View, a fsm.App) bool {
+	return len(a.Vacated) > 0 && m.cfg.isKnownOnlyByHost(v, a.Name, a.Addresses())
 }
 
 // isExpected reports whether a disconnected app should return: it is not an undeployed xApp or a replica that another has

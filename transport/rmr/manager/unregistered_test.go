@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -301,6 +302,10 @@ func TestAppIsKnownByTheHostNameOfAnInventoryEntry(t *testing.T) {
 		{entry: xAppService + ":4560", name: xAppService + ".svc.cluster.local:4560", want: true},
 		{entry: xAppService + ":4560", name: "service-ricxapp-qp-rmr:4570", want: true},
 		{entry: "slice:4560", name: "slice.ricxapp:4570", want: true},
+		{entry: "slice-b.test:4560", name: "slice-b.test:4570", want: true},
+		{entry: xAppService + ":4560", name: xAppService + "-staging:4560"},
+		{entry: xAppService + "-staging:4560", name: xAppService + ":4560"},
+		{entry: "slice.prod.svc:4560", name: "slice.test.svc:4560"},
 		{entry: "slicer.ricxapp:4560", name: "slice.ricxapp:4560"},
 		{entry: "slice.ricxapp:4560", name: "slicer.ricxapp:4560"},
 		{entry: "10.0.0.1:4560", name: "10.0.0.1:4570"},
@@ -332,6 +337,37 @@ func TestSecondProcessOfARegisteredXAppIsServedAlsoAfterANodeRestart(t *testing.
 			wantChanges(t, g, second)
 		})
 	}
+}
+
+func TestEndedProcessIsExpectedOnlyIfItIsRegisteredItself(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, m := serveRoutes(t, withRICFlag)
+		g.must(t, addE2T(xAppService+":4560"))
+		xapp := startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"))
+		tool := startServed(t, m.address, onHost(t, xAppService, "10.0.0.1"), secondProcess)
+		wantExpected := func(when string, want ...string) {
+			t.Helper()
+			var got []string
+			for _, a := range m.ExpectedApps() {
+				got = append(got, a.Name)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%s: %q are expected, want %q", when, got, want)
+			}
+		}
+
+		heal := memnet.Of(t).Blackhole(tool.ControlAddress())
+		tool.DropConnections()
+		time.Sleep(time.Minute)
+		wantExpected("cut off", xAppService+":4560", xAppService+":4570")
+		heal()
+		time.Sleep(time.Minute)
+
+		end(tool)
+		wantWarning(t, m, xAppService+":4570 (floe routes listeners add 10.0.0.1:4571)")
+		end(xapp)
+		wantExpected("ended", xAppService+":4560")
+	})
 }
 
 func TestSecondProcessOfAnUndeployedXAppIsForgottenWhenItEnds(t *testing.T) {

@@ -133,6 +133,7 @@ func (n *Node) makeNBI() error {
 	config.Connections, config.PerAddress = n.options.MaxConnections, n.options.MaxPerAddress
 	config.Reachable, config.AwaitE2Ts = n.manager.Reachable, n.manager.AwaitE2Ts
 	config.Unreachable = n.manager.Unreachable
+	config.MayStayAway = n.manager.IsEndedGuest
 	n.nbi = nbi.New(config)
 	return nil
 }
