@@ -2,7 +2,6 @@ package relay
 
 import (
 	"cmp"
-	"time"
 
 	"floe/transport/clients"
 )
@@ -44,9 +43,6 @@ func (o *outbox) Disconnect() {
 	}
 }
 
-// opened returns when the connection was opened, to within a tick of the relay's clock.
-func (l *link) opened() time.Time { return l.relay.begun.Add(time.Duration(l.since)) }
-
 // ID implements clients.Client.
 func (c *inbound) ID() clients.ID { return clients.ID{Kind: clients.RMR, Number: c.id} }
 
@@ -77,7 +73,7 @@ func (e *endpoint) Info() clients.Info {
 		return clients.Info{Name: e.name, Address: e.name}
 	}
 	if e.detour() != nil {
-		return clients.Info{Name: e.name, Address: e.name, Since: e.link.opened()}
+		return clients.Info{Name: e.name, Address: e.name, Since: e.link.opened}
 	}
-	return clients.Info{Name: e.name, Address: e.link.nc.RemoteAddr().String(), Since: e.link.opened()}
+	return clients.Info{Name: e.name, Address: e.link.nc.RemoteAddr().String(), Since: e.link.opened}
 }

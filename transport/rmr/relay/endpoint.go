@@ -228,11 +228,12 @@ func (e *endpoint) broken(l *link, err error) {
 	}
 	e.link = nil
 	e.lastErr = err
-	if e.relay.clock.Load()-l.since >= int64(e.relay.cfg.Backoff) {
+	if time.Since(l.opened) >= e.relay.cfg.Backoff {
 		e.resetBackoff()
 	} else {
 		e.scheduleRetry()
 		e.dead.Store(true)
+		e.wakeLinks() // they may have taken the connection for a reader
 	}
 	if e.counts.Queued > 0 || !e.idle() {
 		e.connectLocked()

@@ -17,8 +17,8 @@ type link struct {
 	relay  *Relay
 	nc     net.Conn
 	direct *socket.Conn // nil if non-blocking writes are not available
-	since  int64        // when it was opened, on Relay.clock
-	pieces [][]byte     // the writer's scratch buffer
+	opened time.Time
+	pieces [][]byte // the writer's scratch buffer
 
 	// Owned by the reading goroutine.
 	frames   *proto.Reader
@@ -35,7 +35,7 @@ type link struct {
 
 func newLink(r *Relay, nc net.Conn) *link {
 	keepAlive(nc)
-	l := &link{relay: r, nc: nc, direct: socket.Wrap(nc), since: r.clock.Load()}
+	l := &link{relay: r, nc: nc, direct: socket.Wrap(nc), opened: time.Now()}
 	if l.direct != nil {
 		l.nc = l.direct
 	}

@@ -250,6 +250,11 @@ func (o *outbox) release(msgs, bytes int) {
 	}
 
 	o.full.Store(false)
+	o.wakeLinks()
+}
+
+// wakeLinks lets the links that wait for room check again. o.mu must be held.
+func (o *outbox) wakeLinks() {
 	if o.awaited {
 		o.awaited = false
 		o.relay.freed.Fire()

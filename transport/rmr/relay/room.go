@@ -18,7 +18,8 @@ const readingTime = 10 * time.Second
 
 // NoRoom is the error of [Relay.Send] for a message that should be sent again later. It is not counted.
 type NoRoom struct {
-	// Freed is closed when a queue has regained room. The wait can also end without that, as by a new route.
+	// Freed is closed when a queue has regained room, or its new connection has failed. The wait can also end without that,
+	// as by a new route.
 	Freed <-chan struct{}
 }
 
