@@ -1,7 +1,6 @@
 package slice
 
 import (
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -93,34 +92,7 @@ func (s *search) gather(name, dir string) []candidate {
 	}
 
 	slices.SortStableFunc(found, func(a, b candidate) int { return a.distance - b.distance })
-	return s.narrow(found)
-}
-
-// narrow returns the one of the sorted candidates that is meant, or all if that is not clear.
-func (s *search) narrow(found []candidate) []candidate {
-	offered := slices.DeleteFunc(slices.Clone(found), func(c candidate) bool {
-		return !slices.ContainsFunc(s.named, func(named string) bool { return pathBetween(named, c.dir) == "." })
-	})
-
-	switch {
-	case hasOneNearest(found) && (len(offered) == 0 || offered[0] == found[0]):
-		return found[:1]
-	case len(offered) == 1 && !s.isIncludedInItsTree(offered[0]): // it is there for other trees, as on an include path
-		return offered
-	}
-	return found
-}
-
-// isIncludedInItsTree reports whether a file below the candidate's directory includes one of its name.
-func (s *search) isIncludedInItsTree(c candidate) bool {
-	hasItsName := func(included string) bool { return filepath.Base(included) == filepath.Base(c.path) }
-	return slices.ContainsFunc(s.files, func(file string) bool {
-		if !filepath.IsLocal(pathBetween(c.dir, file)) {
-			return false
-		}
-		text, _ := readText(file) // the load reports any error
-		return slices.ContainsFunc(includesOf(text), hasItsName)
-	})
+	return s.narrow(found, dir)
 }
 
 // firstIn returns the file of a name in the first directory that has one, or nil.
@@ -131,10 +103,6 @@ func firstIn(dirs []string, name string) []candidate {
 		}
 	}
 	return nil
-}
-
-func hasOneNearest(sorted []candidate) bool {
-	return len(sorted) == 1 || sorted[0].distance < sorted[1].distance
 }
 
 // basesOf returns the directories from which a name leads to a file to load.
@@ -172,7 +140,7 @@ func (s *search) parents(dir string) (inside, outside []string) {
 	return inside, outside
 }
 
-// areAlike reports whether files have one text, and so have those that they include. seen has the sets that were compared.
+// areAlike reports whether files differ only in comments and spacing, and so do those that they include. seen has the sets that were compared.
 func (s *search) areAlike(files []candidate, seen map[string]bool) bool {
 	var paths []string
 	for _, file := range files {
@@ -188,16 +156,16 @@ func (s *search) areAlike(files []candidate, seen map[string]bool) bool {
 	}
 	seen[key] = true
 
-	var text string
+	var tokens []token
 	for i, path := range paths {
-		other, err := readText(path)
-		if err != nil || i > 0 && other != text {
+		other, err := tokensOf(path)
+		if err != nil || i > 0 && !slices.EqualFunc(other, tokens, isSameToken) {
 			return false
 		}
-		text = other
+		tokens = other
 	}
 
-	for _, name := range includesOf(text) {
+	for _, name := range includesOf(tokens) {
 		var included []candidate
 		for _, path := range paths {
 			included = append(included, s.candidates(name, filepath.Dir(path))...)
@@ -209,9 +177,21 @@ func (s *search) areAlike(files []candidate, seen map[string]bool) bool {
 	return true
 }
 
-// includesOf returns the names that a text includes in any branch.
-func includesOf(text string) (names []string) {
-	tokens, _ := scan("", text) // the load reports any error
+func tokensOf(path string) ([]token, error) {
+	text, err := readText(path)
+	if err != nil {
+		return nil, err
+	}
+	return scan(path, text)
+}
+
+// isSameToken also compares the breaks before two tokens, because those matter in a directive.
+func isSameToken(a, b token) bool {
+	return a.text == b.text && a.first == b.first && (a.first || a.spaced == b.spaced)
+}
+
+// includesOf returns the names that a file includes in any branch.
+func includesOf(tokens []token) (names []string) {
 	for len(tokens) > 0 {
 		var line []token
 		line, tokens = cutLine(tokens)
@@ -221,21 +201,6 @@ func includesOf(text string) (names []string) {
 		}
 	}
 	return names
-}
-
-// ambiguousInclude names the copies that an #include in dir may mean, and the ways to choose one.
-func ambiguousInclude(name, dir string, found []candidate) error {
-	var copies, spellings []string
-	for _, c := range found {
-		copies = append(copies, c.path)
-		spellings = append(spellings, `"`+filepath.ToSlash(pathBetween(dir, c.path))+`"`)
-	}
-
-	ways := "write #include " + strings.Join(spellings, " or ") + ", or move a stale copy away"
-	if hasOneNearest(found) {
-		ways = fmt.Sprintf("if the first is right, add %s to the paths; otherwise %s", found[0].dir, ways)
-	}
-	return fmt.Errorf("the included file %.200q may be %s, which differ in their text or includes; %s", name, strings.Join(copies, " or "), ways)
 }
 
 // levelsUp counts the steps up in a relative path.

@@ -34,19 +34,19 @@ func TestTreeGetsItsOwnCopyOrIsRefused(t *testing.T) {
 	}{
 		{"arm/common/State.ice", "base/common/State.ice", "common/State.ice", map[string]string{
 			"arm base": own, ".": own, "base/api/Base.ice": own, "arm base/api base": own,
-			"arm/Arm.ice base/api/Base.ice": own, "arm base/api": refused}},
+			"arm/Arm.ice base/api/Base.ice": refused, "arm base/api": refused}},
 		{"arm/common/State.ice", "base/common/State.ice", "State.ice", map[string]string{
 			"arm base": own, ".": own, "arm base base/common": own}},
 		{"arm/State.ice", "base/inc/State.ice", "State.ice", map[string]string{
-			"arm base base/inc": own, "base": own,
+			"arm base base/inc": own, "base": own, "arm base/api base/inc base/inc": own, "arm base/api base/inc": refused,
 			"arm base": `base/api/Base.ice:1: the included file "State.ice" may be base/inc/State.ice or arm/State.ice, ` +
-				`which differ in their text or includes; if the first is right, add base/inc to the paths; ` +
-				`otherwise write #include "../inc/State.ice" or "../../arm/State.ice", or move a stale copy away`}},
+				`which differ in their text or includes; name base/inc or arm twice among the paths to prefer it, ` +
+				`write #include "../inc/State.ice" or "../../arm/State.ice", or move a stale copy away`}},
 		{"arm/State.ice", "base/inc/State.ice", "../inc/State.ice", map[string]string{"arm base": own}},
 		{"arm/common/State.ice", "base/include/common/State.ice", "common/State.ice", map[string]string{
-			"arm base": "add base/include to the paths", ".": own, "base": own, "arm base base/include": own}},
+			"arm base": "name base/include or arm twice", ".": refused, ". base/include": own, "base": own, "arm base base/include": own}},
 		{"arm/inc/State.ice", "base/inc/State.ice", "State.ice", map[string]string{"arm/inc base/api base/inc": own}},
-		{"State.ice", "base/inc/State.ice", "State.ice", map[string]string{"State.ice base": own, "State.ice base base/inc": own}},
+		{"State.ice", "base/inc/State.ice", "State.ice", map[string]string{"State.ice base": refused, "State.ice base base/inc": own}},
 	} {
 		t.Run(c.base, func(t *testing.T) {
 			writeFiles(t, map[string]string{
@@ -66,7 +66,7 @@ func TestNearerStaleCopyDoesNotWin(t *testing.T) {
 	})
 	expectLoads(t, map[string]string{
 		"sdk app": "f(s=current)", "sdk app/Main.ice app/old/S.ice": "f(s=current)",
-		"sdk other app/Main.ice": "includes; write #include", "sdk app/Main.ice": "f(s=current)", "app": "f(s=below)",
+		"sdk other app/Main.ice": "which differ", "sdk app/Main.ice": "f(s=current)", "app": "f(s=below)",
 	})
 }
 
@@ -79,5 +79,56 @@ func TestCopiesAreAlikeOnlyWithTheirIncludes(t *testing.T) {
 			"sdk/Own.ice": "#include <Types.ice>", "app/Main.ice": "#include <Types.ice>\ninterface I { void f(S s); }",
 		})
 		expectLoads(t, map[string]string{"sdk app": want})
+	}
+}
+
+func TestNearnessAloneChoosesNoCopy(t *testing.T) {
+	const current, refused = "f(s=current)", "which differ"
+	for other, wants := range map[string]map[string]string{
+		"work/app/old/S.ice": {"sdk work/app": refused, "sdk/slice/S.ice work/app": refused, "sdk/slice sdk/slice work/app": current},
+		"work/S.ice":         {"sdk work/app": refused, "sdk/slice sdk/slice work/app": current},
+		"work/team/S.ice":    {"sdk/slice work/app work/team": refused, "sdk work": refused, "sdk/slice sdk/slice work": current},
+	} {
+		t.Run(other, func(t *testing.T) {
+			writeFiles(t, map[string]string{
+				"sdk/slice/S.ice": "enum S { a, current }", "sdk/slice/Own.ice": "#include <S.ice>", other: "enum S { a, other }",
+				"work/app/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
+			})
+			expectLoads(t, wants)
+		})
+	}
+}
+
+func TestFileWithAnInterfaceIsNotThereForOtherTrees(t *testing.T) {
+	writeFiles(t, map[string]string{
+		"arm/S.ice": "enum S { a, arm }\ninterface Arm { void g(S s); }", "base/include/S.ice": "enum S { a, own }",
+		"base/src/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
+	})
+	expectLoads(t, map[string]string{"arm base": "which differ", "arm base base/include": "f(s=own)"})
+}
+
+func TestTreesWithPreferredDirectoriesNeedTheirOwn(t *testing.T) {
+	writeFiles(t, map[string]string{
+		"arm/inc/S.ice": "enum S { a, arm }", "base/include/S.ice": "enum S { a, own }",
+		"base/src/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
+	})
+	expectLoads(t, map[string]string{
+		"arm/inc arm/inc base/include base/include base/src": "which differ",
+		"arm/inc arm/inc base/include base/include base":     "f(s=own)",
+	})
+}
+
+func TestCopiesThatDifferOnlyInCommentsAreAlike(t *testing.T) {
+	const original = "#define N(x) x\nenum S { a, N(current) }"
+	for text, want := range map[string]string{
+		"// a copy\n  #define N(x) x /* why */\n\nenum S { a, N(current) }\n\n": "f(s=current)",
+		"#define N (x) x\nenum S { a, N(current) }":                             "which differ",
+		"#define N(x) x enum S { a, N(current) }":                               "which differ",
+	} {
+		writeFiles(t, map[string]string{
+			"sdk/S.ice": original, "sdk/Own.ice": "#include <S.ice>", "vendor/S.ice": text, "vendor/Own.ice": "",
+			"app/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
+		})
+		expectLoads(t, map[string]string{"sdk app vendor": want})
 	}
 }
