@@ -20,7 +20,7 @@ type recordingSink struct {
 	calls  int
 }
 
-func (s *recordingSink) Wants(topics.ID) bool          { return s.tapped }
+func (s *recordingSink) Wants(topics.ID) bool                { return s.tapped }
 func (*recordingSink) Push(topics.ID, *delivery.Event, bool) {}
 
 func (s *recordingSink) Put(_ []string, id topics.ID, name string, ev *delivery.Event, b *delivery.Burst, _ bool) {

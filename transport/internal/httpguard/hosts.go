@@ -54,11 +54,11 @@ func overLoopback(r *http.Request) bool {
 func CheckPage(origin string, allowed []string) error {
 	host := ""
 	if page, err := url.Parse(origin); err == nil {
-		host = strings.ToLower(page.Hostname())
+		host = page.Hostname()
 	}
 
 	ip := net.ParseIP(host)
-	if ip.IsLoopback() || ip.IsUnspecified() || strings.HasSuffix(host, ".localhost") || isKnownName(host, allowed) {
+	if ip.IsLoopback() || ip.IsUnspecified() || isKnownName(host, allowed) {
 		return nil
 	}
 	if host == "" {
@@ -67,10 +67,10 @@ func CheckPage(origin string, allowed []string) error {
 	return fmt.Errorf("a page of %.253q may call this loopback listener only if --allow-host lists that host", host)
 }
 
-// isKnownName reports whether host is localhost or one of the allowed names, where "*" allows all.
+// isKnownName reports whether host is localhost, a name below it, or one of the allowed names, where "*" allows all.
 func isKnownName(host string, allowed []string) bool {
 	matches := func(name string) bool {
 		return name == "*" || name != "" && strings.EqualFold(strings.TrimSuffix(host, "."), strings.TrimSuffix(name, "."))
 	}
-	return matches("localhost") || slices.ContainsFunc(allowed, matches)
+	return matches("localhost") || strings.HasSuffix(strings.ToLower(host), ".localhost") || slices.ContainsFunc(allowed, matches)
 }
