@@ -39,6 +39,13 @@ func TestCreateOfAnExistingTopicNeedsNoChange(t *testing.T) {
 			if got := outcomes(c.call(manager, "create", proto.ModeNormal, str("x"))); got != "exists" {
 				t.Errorf("with the leader %q: got %s", leader, got)
 			}
+			g.mu.Lock()
+			waitedForLeader := g.reads > 0
+			g.mu.Unlock()
+			if waitedForLeader != (leader != "") {
+				t.Errorf("with the leader %q, the node asked it: %t", leader, waitedForLeader)
+			}
+
 			if r := c.call(manager, "create", proto.ModeNormal, str("y")); r.Text != errNoQuorum.Error() {
 				t.Errorf("a new topic got %v %q", r.Status, r.Text)
 			}

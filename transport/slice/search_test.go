@@ -132,3 +132,19 @@ func TestCopiesThatDifferOnlyInCommentsAreAlike(t *testing.T) {
 		expectLoads(t, map[string]string{"sdk app vendor": want})
 	}
 }
+
+func TestOnlyADirectoryInTheIncludingTreeChooses(t *testing.T) {
+	writeFiles(t, map[string]string{
+		"sdk/slice/S.ice": "enum S { a, sdk }", "work/team/inc/S.ice": "enum S { a, team }", "work/team/inc/Own.ice": "#include <S.ice>",
+		"work/app/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
+	})
+	expectLoads(t, map[string]string{"sdk work/app work/team work/team/inc": "which differ", "sdk work work/team/inc": "f(s=team)"})
+}
+
+func TestEquallyNearCopiesOfOneLayoutAreRefused(t *testing.T) {
+	writeFiles(t, map[string]string{
+		"one/S.ice": "enum S { a, one }", "two/one/S.ice": "enum S { a, two }",
+		"app/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
+	})
+	expectLoads(t, map[string]string{".": "which differ"})
+}
