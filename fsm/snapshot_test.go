@@ -36,7 +36,7 @@ func graphNode() *node {
 // may be added but never changed.
 func goldenSnapshots() map[string]*node {
 	return map[string]*node{"graph": graphNode(), "routes": routesNode(), "apps": appsNode(), "facts": factsNode(), "restore": restoringNode(), "messages": messagesNode(), "tokens": tokensNode(),
-		"grants": protectedNode(), "version6": version6Node(), "version12": version12Node()}
+		"grants": protectedNode(), "version6": version6Node(), "version12": version12Node(), "version13": version13Node()}
 }
 
 // version6Node adds a policy, standby mode, an exception, certificates and the access default to factsNode.
@@ -75,6 +75,32 @@ func version12Node() *node {
 		if refused := n.op(op).Refused; refused != nil {
 			panic(fmt.Sprintf("%T: %v", op, refused))
 		}
+	}
+	return n
+}
+
+// version13Node has latest values' periods, and the access of another cluster's backup.
+func version13Node() *node {
+	backup := changedAt(nodeAt(fsm.Version13), 0, addToken("root", fsm.RoleCluster), addToken("gone", fsm.RoleRead),
+		fsm.DropToken{Name: "gone"}, setLatest("robot.>"))
+	var data bytes.Buffer
+	if err := backup.View().WriteBackup(&data); err != nil {
+		panic(err)
+	}
+
+	n := emptyNode()
+	for _, op := range []fsm.Op{
+		fsm.Init{ClusterID: "another", Version: fsm.Version13, Instance: "IceStorm"},
+		fsm.StageRestore{Data: data.Bytes()},
+		fsm.CommitRestore{Parts: 1, Access: true},
+		setLatest("site.*"),
+	} {
+		if refused := n.op(op).Refused; refused != nil {
+			panic(fmt.Sprintf("%T: %v", op, refused))
+		}
+	}
+	if v := n.View(); v.AccessSource == (fsm.AccessSource{}) || len(v.LatestPeriods) != 2 {
+		panic("the state lacks what version 13 adds")
 	}
 	return n
 }

@@ -41,7 +41,11 @@ func TestReleaseDataIsRaisedByTwoOfThreeVoters(t *testing.T) {
 			}
 			c.WaitVoters(3)
 			wantContent(t, dir, majority...)
-			awaitVersion(fsm.OldestPeer, majority...)
+			version := uint32(fsm.OldestPeer)
+			if r.commit == "" { // this build wrote the data
+				version = fsm.ProgramVersion
+			}
+			awaitVersion(version, majority...)
 
 			c.Restart()
 			wantSavedState(t, dir, c.Nodes...)

@@ -30,7 +30,7 @@ const releaseDir = "testdata/releases"
 type release struct{ name, commit string }
 
 // unreleased lists the next release once its formats are final, and its fixtures recorded.
-var unreleased []release
+var unreleased = []release{{name: "v0.16.0"}}
 
 // program returns the binary of the release.
 func (r release) program(t *testing.T) string {
@@ -134,12 +134,14 @@ var fixturesSince = map[string][]string{
 	"v0.11.0": {"receipts.tar.gz"},
 	"v0.12.0": {"moved.tar.gz"},
 	"v0.15.0": {"log.settings.tar.gz", "snapshot.settings.tar.gz", "orphan.tar.gz", "messages.tar.gz"},
+	"v0.16.0": {"values.tar.gz"},
 }
 
 // omittedSpools lists the spools that a release does not record, because the code that writes them has not changed.
 var omittedSpools = map[string][]string{
 	"v0.11.0": {"spool.tar.gz", "killed.spool.tar.gz", "window.spool.tar.gz", "durable.window.spool.tar.gz"},
 	"v0.15.0": {"spool.tar.gz", "window.spool.tar.gz", "durable.window.spool.tar.gz"},
+	"v0.16.0": {"spool.tar.gz", "window.spool.tar.gz", "durable.window.spool.tar.gz"},
 }
 
 // onlyNewFixtures lists the releases that change no stored format, and so record only the fixtures that they introduce.
@@ -196,6 +198,7 @@ func TestReleaseFixturesExist(t *testing.T) {
 			t.Run("settings", r.writeSettings)
 			t.Run("orphan", r.writeOrphan)
 			t.Run("messages", r.writeMessages)
+			t.Run("values", r.writeValues)
 		}
 		suffixes = append(suffixes, fixturesSince[r.name]...)
 		for _, suffix := range suffixes {
