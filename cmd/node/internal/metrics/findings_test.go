@@ -15,7 +15,7 @@ func TestEachPublicCodeHasOneSeriesThatOnlyItRaises(t *testing.T) {
 	released := map[string][]string{
 		"floe_problem": {
 			"app_unreachable", "certificate", "delivery_stuck", "events_failed", "events_lost", "events_stranded", "membership",
-			"node", "relay", "reload", "ric_inventory", "routes", "spool", "status_hangs",
+			"node", "relay", "reload", "ric_inventory", "routes", "spool", "status_hangs", "transient",
 		},
 		"floe_warning": {"advice", "backlog", "denied", "discarded", "expiring", "standby"},
 	}

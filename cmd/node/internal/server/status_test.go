@@ -22,7 +22,8 @@ func TestEverySourceOfTheStatusIsInstalled(t *testing.T) {
 		got = append(got, source.subject)
 	}
 	want := []string{
-		"the backlogs and the spool", "the node's certificates", "the reloaded configuration", "--nbi-config", "--routes-file", "the RMR receivers",
+		"the backlogs and the spool", "the node's certificates", "the reloaded configuration", "the transient service",
+		"--nbi-config", "--routes-file", "the RMR receivers",
 		"the RIC inventory", "the polls of the RIC's managers", "the calls from the RIC's managers", "the route tables",
 		"the distribution of routes", "the closed listeners", "the linked clusters", "the streams between nodes",
 		"the broken streams between nodes", "the NATS subscriptions", "the conversions to JSON", "the node's condition", "the data directory",
