@@ -1,17 +1,32 @@
 package deploy
 
 import (
+	"encoding/json"
 	"fmt"
-	"strings"
 	"testing"
+
+	"floe/fsm"
+	"floe/transport/http/api"
 )
+
+const ownNamespace = ` --set "clientNamespaces={$NAMESPACE}"`
+
+func (n *namespace) installOldRelease(flags string) {
+	n.t.Helper()
+	n.copyChart(kubernetesFiles("old/scripts/deploy/"+chart), "old")
+	n.mustShell("helm install floe ./old --set-string image.repository=$REGISTRY/floe,image.tag=old --wait " + flags)
+	n.awaitVoters(3)
+}
+
+func (n *namespace) installOldReleaseWithTLS(flags string) {
+	n.t.Helper()
+	n.createTLSSecrets()
+	n.installOldRelease("--set secrets.tls=floe-tls,secrets.gossip=floe-gossip " + flags)
+}
 
 // The former chart had no NetworkPolicy. An upgrade must neither keep that unasked, nor cut off clients unasked.
 func testOldRelease(_ *testing.T, n *namespace) {
-	const ownNamespace = ` --set "clientNamespaces={$NAMESPACE}"`
-	n.copyChart(kubernetesFiles("old/scripts/deploy/"+chart), "old")
-	n.mustShell("helm install floe ./old --set-string image.repository=$REGISTRY/floe,image.tag=old --wait")
-	n.awaitVoters(3)
+	n.installOldRelease("")
 	n.startIce()
 	n.step("cut-off", func(_ *testing.T, n *namespace) {
 		n.cutOff("floe-0")
@@ -45,10 +60,7 @@ func testOldRelease(_ *testing.T, n *namespace) {
 // With TLS, the former chart named the topics to every pod. Its image closes port 7481 to unlisted addresses, which must
 // fail neither a probe nor the check of the next upgrade.
 func testOldReleaseWithTLS(t *testing.T, n *namespace) {
-	n.copyChart(kubernetesFiles("old/scripts/deploy/"+chart), "old")
-	install := n.createTLSSecrets()
-	n.mustShell(strings.NewReplacer("scripts/deploy/helm/floe", "./old", "image.tag=1", "image.tag=old").Replace(install))
-	n.awaitVoters(3)
+	n.installOldReleaseWithTLS("")
 	n.mustFloe("floe-0", "create", "Secret")
 	publish := func() { n.mustFloe("floe-0", "pub", "Secret", "text") } // an idle topic has no series
 	publish()
@@ -86,4 +98,40 @@ func testOldReleaseWithTLS(t *testing.T, n *namespace) {
 	n.awaitVoters(3)
 	publish()
 	wantPage("/metrics", `topic="Secret"`)
+}
+
+// The changelog's way: the chart, the image and the list of namespaces change in one upgrade.
+func testOldReleaseInOneStep(t *testing.T, n *namespace) {
+	n.installOldRelease("--set nats=true")
+	n.startIce()
+	messages := n.startNATS()
+	n.startChanges("floe")
+	n.upgradeOldRelease(ownNamespace)
+	n.must("get", "networkpolicy/floe")
+	n.ice.check(t, "upgrade of chart and image", 0)
+	messages.check(t, "upgrade of chart and image")
+}
+
+// With TLS and allowFrom, the changelog has no step.
+func testOldReleaseWithTLSInOneStep(t *testing.T, n *namespace) {
+	n.installOldReleaseWithTLS("--set 'allowFrom={" + anyAddress + "}'")
+	n.startIce()
+	n.startChanges("floe", n.copyCertificate()...)
+	n.upgradeOldRelease("")
+	n.ice.check(t, "upgrade of chart and image", 0)
+}
+
+// upgradeOldRelease runs the manual's upgrade, and waits until the cluster version has risen.
+func (n *namespace) upgradeOldRelease(flags string) {
+	n.t.Helper()
+	n.mustShell(n.page("Upgrade").take("helm upgrade") + flags)
+	n.awaitVoters(3)
+	patiently(n.t, func() error {
+		var s api.Status
+		must(n.t, json.Unmarshal([]byte(n.mustFloe("floe-0", "status", "--json")), &s))
+		if s.ClusterVersion != fsm.ProgramVersion {
+			return fmt.Errorf("cluster version = %d, want %d", s.ClusterVersion, fsm.ProgramVersion)
+		}
+		return nil
+	})
 }

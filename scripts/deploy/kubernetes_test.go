@@ -24,7 +24,7 @@ func TestKubernetes(t *testing.T) {
 		"faults": testFaults, "data": testData, "tls": testTLS, "old-release": testOldRelease, "ric": testRIC,
 		"restore": testRestore, "links": testLinks, "scale": testScale, "revisions": testRevisions,
 		"old-release-tls": testOldReleaseWithTLS, "rendered": testRendered, "wrong-order": testWrongOrder,
-		"closing-ice": testClosingIce,
+		"closing-ice": testClosingIce, "one-step": testOldReleaseInOneStep, "one-step-tls": testOldReleaseWithTLSInOneStep,
 	} {
 		all.Go(func() {
 			slots <- struct{}{}
@@ -86,6 +86,17 @@ func (n *namespace) installWithTLS() {
 	page.exports += "export CLIENTS=" + anyAddress + "\n"
 	page.run("helm upgrade")
 	n.must("rollout", "status", "statefulset/floe", "--timeout=5m")
+}
+
+// copyCertificate gives the pod tools a certificate of createTLSSecrets, and returns the flags that name it.
+func (n *namespace) copyCertificate() (flags []string) {
+	n.t.Helper()
+	files := map[string]string{"--tls-ca": "ca.crt", "--tls-cert": "floe-4.crt", "--tls-key": "floe-4.key"}
+	for flag, file := range files {
+		n.must("exec", "tools", "--", "bash", "-c", `echo "$1" >/dev/shm/`+file, "-", read(n.t, n.dir, "certs", file))
+		flags = append(flags, flag, "/dev/shm/"+file)
+	}
+	return flags
 }
 
 // wantUpgradeRefused runs an upgrade, which the chart's check must refuse because of the pod down.
@@ -266,12 +277,7 @@ func testTLS(t *testing.T, n *namespace) {
 	n.installWithTLS()
 	n.awaitVoters(3)
 	n.startIce()
-	var flags []string
-	files := map[string]string{"--tls-ca": "ca.crt", "--tls-cert": "floe-4.crt", "--tls-key": "floe-4.key"}
-	for flag, file := range files {
-		n.must("exec", "tools", "--", "bash", "-c", `echo "$1" >/dev/shm/`+file, "-", read(t, n.dir, "certs", file))
-		flags = append(flags, flag, "/dev/shm/"+file)
-	}
+	flags := n.copyCertificate()
 	n.step("names", func(t *testing.T, n *namespace) {
 		for _, host := range []string{"floe", "floe." + n.name, "floe." + n.name + ".svc.cluster.local"} {
 			url := "https://" + host + ":7480/healthz"
