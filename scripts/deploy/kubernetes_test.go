@@ -377,6 +377,7 @@ func (n *namespace) giveJoinTokens(pods ...string) {
 func testRIC(t *testing.T, n *namespace) {
 	n.replaceRtmgr()
 	n.upgrade("--set 'extraArgs={--timing=wan}'") // opens Ice, whose traffic the further steps count too
+	n.must("rollout", "status", "statefulset/floe", "--timeout=5m")
 	var rmr *rmrTraffic
 	if n.local {
 		n.must("exec", "floe-0", "--", "floe", "routes", "listeners", "add", isolationIP) // no appmgr knows the requester
