@@ -66,9 +66,6 @@ var otherTools = regexp.MustCompile(`\b(?:curl|icestormadmin|icestormdb)\b`)
 
 func runPage(t *testing.T, name string, blocks []shellBlock) {
 	setup := fixtures[name]
-	if setup.heavy {
-		needs.Heavy(t)
-	}
 	needs.Tool(t, "bash")
 	for _, tool := range otherTools.FindAllString(fmt.Sprint(setup.first, blocks), -1) {
 		needs.Tool(t, tool)

@@ -55,7 +55,6 @@ func TestClientExamplesPrintDocumentedOutput(t *testing.T) {
 // The C++ program is built in a copy of its folder, with the page's commands.
 func TestCPPExamplePrintsDocumentedOutput(t *testing.T) {
 	needs.Time(t)
-	needs.Heavy(t)
 	needs.Tool(t, "slice2cpp")
 	t.Parallel()
 	page := readPage(t, "writing-clients.md")

@@ -19,8 +19,6 @@ type fixture struct {
 	before map[string]string
 	// replace holds pairs of a placeholder on the page and the text to run in its place.
 	replace []string
-	// heavy marks a page whose commands compile floe's packages again, with other settings than the tests'.
-	heavy bool
 }
 
 // beforeBlock returns the commands to run before the block whose first line is line.
@@ -62,7 +60,7 @@ const checkLinkEncrypted = `floe links --json $EAST | grep '"encrypted": true'`
 
 var fixtures = map[string]fixture{
 	// The benchmarks take an hour, and a failure run can take longer, so these pages only list what would run.
-	"docs/reference/benchmarks.md": {heavy: true, replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list", "scripts/bench links", "scripts/bench links --list"}},
+	"docs/reference/benchmarks.md": {replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list", "scripts/bench links", "scripts/bench links --list"}},
 	"README.md": {
 		first: "export FLOE_NATS=127.0.0.1:4222", // scripts/run would choose that address, which is not this run's
 		replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan", "go run docs/", "go -C '" + absoluteRoot() + "' run docs/",
