@@ -195,6 +195,12 @@ func (n *namespace) wantPods(before string, except ...string) {
 	}
 }
 
+// awaitRollout waits until the pods are up to date and ready.
+func (n *namespace) awaitRollout() {
+	n.t.Helper()
+	n.must("rollout", "status", "statefulset/floe", "--timeout=6m")
+}
+
 // awaitVoters waits until count pods are up to date, ready and the voters of a cluster that has no problem. It returns
 // the cluster's id.
 func (n *namespace) awaitVoters(count int) string {
@@ -204,7 +210,7 @@ func (n *namespace) awaitVoters(count int) string {
 		if pods := n.pods(); strings.Count(pods, "<none>") != count || strings.Count(pods, "\n") != count {
 			return fmt.Errorf("want %d pods that are not terminating:\n%s", count, pods)
 		}
-		n.must("rollout", "status", "statefulset/floe", "--timeout=6m")
+		n.awaitRollout()
 		text, err := n.floe("floe-0", "status", "--json")
 		if err != nil {
 			return err
@@ -249,6 +255,15 @@ func (n *namespace) startIce() {
 		"--manager", "IceStorm/TopicManager:"+clients.endpoints)
 	n.ice = startIceStream(n.t, clients)
 	wantText(n.t, "the publisher's proxy", n.ice.publisherProxy(), ".floe-peers."+n.name)
+}
+
+// startIceAt runs this namespace's Ice clients on a new topic of the release in another namespace.
+func (n *namespace) startIceAt(release *namespace, topic string) {
+	n.t.Helper()
+	clients := n.iceClients(topic)
+	clients.endpoints = release.iceClients(topic).endpoints
+	release.mustFloe("floe-0", "create", topic)
+	n.ice = startIceStream(n.t, clients)
 }
 
 func (n *namespace) iceClients(topic string) iceClients {

@@ -3,6 +3,7 @@ package deploy
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	"floe/fsm"
@@ -11,17 +12,24 @@ import (
 
 const ownNamespace = ` --set "clientNamespaces={$NAMESPACE}"`
 
-func (n *namespace) installOldRelease(flags string) {
+// installOld runs an install command of the manual with the chart and the image of the last release.
+func (n *namespace) installOld(command string) {
 	n.t.Helper()
 	n.copyChart(kubernetesFiles("old/scripts/deploy/"+chart), "old")
-	n.mustShell("helm install floe ./old --set-string image.repository=$REGISTRY/floe,image.tag=old --wait " + flags)
+	n.mustShell(strings.NewReplacer("scripts/deploy/helm/floe", "./old", "image.tag=1", "image.tag=old").Replace(command))
 	n.awaitVoters(3)
+	wantText(n.t, "the image of floe-0", n.get("pod/floe-0", "{.spec.containers[0].image}"), "/floe:old")
+}
+
+// installOldRelease uses the command of that release's manual, which names no namespaces.
+func (n *namespace) installOldRelease(flags string) {
+	n.t.Helper()
+	n.installOld("helm install floe scripts/deploy/helm/floe --set-string image.repository=$REGISTRY/floe,image.tag=1 --wait " + flags)
 }
 
 func (n *namespace) installOldReleaseWithTLS(flags string) {
 	n.t.Helper()
-	n.createTLSSecrets()
-	n.installOldRelease("--set secrets.tls=floe-tls,secrets.gossip=floe-gossip " + flags)
+	n.installOld(n.createTLSSecrets() + " " + flags)
 }
 
 // The former chart had no NetworkPolicy. An upgrade must neither keep that unasked, nor cut off clients unasked.
@@ -102,23 +110,34 @@ func testOldReleaseWithTLS(t *testing.T, n *namespace) {
 
 // The changelog's way: the chart, the image and the list of namespaces change in one upgrade.
 func testOldReleaseInOneStep(t *testing.T, n *namespace) {
+	const ports = "4222 7480 10000"
+	listed, unlisted := n.newNamespace(t), n.newNamespace(t)
 	n.installOldRelease("--set nats=true")
 	n.startIce()
+	listed.startIceAt(n, "Listed")
 	messages := n.startNATS()
 	n.startChanges("floe")
-	n.upgradeOldRelease(ownNamespace)
+	unlisted.awaitOpenPorts(n, ports, ports)
+
+	n.upgradeOldRelease(" --set 'clientNamespaces={" + listed.name + "}'")
 	n.must("get", "networkpolicy/floe")
-	n.ice.check(t, "upgrade of chart and image", 0)
+	n.ice.check(t, "upgrade of chart and image, own namespace", 0)
+	listed.ice.check(t, "upgrade of chart and image, listed namespace", 0)
 	messages.check(t, "upgrade of chart and image")
+	if n.local { // another cluster may ignore policies
+		unlisted.awaitOpenPorts(n, ports, "")
+	}
 }
 
 // With TLS and allowFrom, the changelog has no step.
 func testOldReleaseWithTLSInOneStep(t *testing.T, n *namespace) {
-	n.installOldReleaseWithTLS("--set 'allowFrom={" + anyAddress + "}'")
+	n.installOldReleaseWithTLS("--set 'nats=true,allowFrom={" + anyAddress + "}'")
 	n.startIce()
+	messages := n.startNATS()
 	n.startChanges("floe", n.copyCertificate()...)
 	n.upgradeOldRelease("")
 	n.ice.check(t, "upgrade of chart and image", 0)
+	messages.check(t, "upgrade of chart and image")
 }
 
 // upgradeOldRelease runs the manual's upgrade, and waits until the cluster version has risen.

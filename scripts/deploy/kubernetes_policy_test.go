@@ -34,10 +34,7 @@ func TestKubernetesNetworkPolicy(t *testing.T) {
 	n.awaitOpenPorts(n, allPorts, allPorts)
 	n.wantPolicyChecks("connection refused")
 
-	clients := listed.iceClients("Listed")
-	clients.endpoints = n.iceClients("Listed").endpoints
-	n.mustFloe("floe-0", "create", "Listed")
-	listed.ice = startIceStream(t, clients)
+	listed.startIceAt(n, "Listed")
 	listed.ice.check(t, "clients in a listed namespace", 0)
 
 	for origin, want := range map[string]string{"https://app.example": "101", "https://other.example": "403"} {

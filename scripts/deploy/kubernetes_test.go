@@ -85,7 +85,7 @@ func (n *namespace) installWithTLS() {
 	page := n.page("Ice and RMR with TLS")
 	page.exports += "export CLIENTS=" + anyAddress + "\n"
 	page.run("helm upgrade")
-	n.must("rollout", "status", "statefulset/floe", "--timeout=5m")
+	n.awaitRollout()
 }
 
 // copyCertificate gives the pod tools a certificate of createTLSSecrets, and returns the flags that name it.
@@ -377,7 +377,7 @@ func (n *namespace) giveJoinTokens(pods ...string) {
 func testRIC(t *testing.T, n *namespace) {
 	n.replaceRtmgr()
 	n.upgrade("--set 'extraArgs={--timing=wan}'") // opens Ice, whose traffic the further steps count too
-	n.must("rollout", "status", "statefulset/floe", "--timeout=5m")
+	n.awaitRollout()
 	var rmr *rmrTraffic
 	if n.local {
 		n.must("exec", "floe-0", "--", "floe", "routes", "listeners", "add", isolationIP) // no appmgr knows the requester
