@@ -235,7 +235,11 @@ type fakeGroup struct {
 	mu    sync.Mutex
 	ahead []fsm.Op // changes that are committed elsewhere, and that the next Read applies
 	reads int
+
+	impaired error // set it before the service starts
 }
+
+func (g *fakeGroup) Impaired() error { return g.impaired }
 
 func newGroup(t testing.TB, instance string, ops ...fsm.Op) *fakeGroup {
 	t.Helper()

@@ -33,12 +33,14 @@ func (svc *Service) create(ctx context.Context, c *server.Call) error {
 	}
 	// Many programs call create first, some for each event, and retrieve after TopicExists. That must work without the
 	// permission to create, and while the cluster can store no change.
-	exists := svc.stillExists
-	p := permissions(c.Request)
-	if !p.Allows(access.Manage, name) {
-		exists = svc.exists
-	}
-	if p.Allows(access.See, name) && exists(ctx, name) {
+	switch p := permissions(c.Request); {
+	case !p.Allows(access.See, name):
+	case !p.Allows(access.Manage, name):
+		if svc.exists(ctx, name) {
+			return proto.TopicExists(name)
+		}
+	case svc.stillExists(ctx, name):
+		c.Request.FailOver(svc.cluster.Impaired()) // this replica may lack a destroy, or the topic's new subscribers
 		return proto.TopicExists(name)
 	}
 

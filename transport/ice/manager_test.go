@@ -53,6 +53,22 @@ func TestCreateOfAnExistingTopicNeedsNoChange(t *testing.T) {
 	}
 }
 
+func TestCreateOfAnExistingTopicSendsTheClientAwayFromAStaleNode(t *testing.T) {
+	for _, leader := range []string{"n2", ""} {
+		memnet.Test(t, func(t *testing.T) {
+			g := newGroup(t, "IceStorm", makeTopics("x")...)
+			g.impaired = errNoQuorum
+			c := startService(t, g, func(c *Config) { c.Leader = func() (string, uint64) { return leader, 1 } }).dial(t)
+			g.Fail(errNoQuorum)
+
+			c.send(request(1, manager, "create", proto.ModeNormal, str("x")))
+			if b, err := c.message(); err != nil || proto.MessageType(b[8]) != proto.MessageCloseConnection {
+				t.Errorf("with the leader %q: got % x, %v; want CloseConnection", leader, b, err)
+			}
+		})
+	}
+}
+
 func TestCreateSucceedsAfterADestroyThatTheNodeHasYetToApply(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t, "IceStorm", makeTopics("x")...)
