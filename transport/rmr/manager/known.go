@@ -132,7 +132,7 @@ func (m *Manager) Findings() finding.List {
 	v := m.cfg.Cluster.View()
 	if file := m.cfg.AwaitedFile(v); file != "" && v.Routes.State().Table.Len() > 0 {
 		all.Add(finding.Routes, "RMR applications get no table, and use their seed files or wait, until "+file+
-			" is loaded; correct that file, or use floe routes load")
+			" is loaded; correct that file, and restart its node unless it is a --routes-file, or add routes with floe routes load")
 	}
 	return append(all, m.codedWarnings()...)
 }

@@ -42,7 +42,7 @@ func (n *Node) runSources(ctx context.Context) error {
 	ctx = fsm.WithAutomatic(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { n.files.first.Announce(ctx) })
+	wg.Go(func() { n.files.first.Run(ctx) })
 	wg.Go(func() { n.files.routes.Run(ctx) })
 	// Apply the configuration first. Routes derived without it would lack the platform's routes.
 	n.files.platform.Apply(ctx)

@@ -47,8 +47,8 @@ func TestAllNodesAwaitARoutesFileUntilItIsLoaded(t *testing.T) {
 		wantAwaited(t, own, "--routes-file")
 		wantAwaited(t, other, "")
 
-		own.Announce(t.Context())
-		other.Announce(t.Context())
+		own.step(t.Context())
+		other.step(t.Context())
 		routes.step(t.Context()) // the file is missing
 		edit(t, routes, tableTo("no host"), 1, 2)
 		commit(t, s, loadOf("meid_map|start\nmme_ar|a:1|gnb\nmeid_map|end|1\n"))
@@ -73,7 +73,7 @@ func TestRoutesFromAnotherSourceEndTheWait(t *testing.T) {
 			commit(t, s, op)
 			wantAwaited(t, f, "")
 			index := s.View().Index
-			f.Announce(t.Context())
+			f.step(t.Context())
 			if s.View().Index != index {
 				t.Errorf("--%s was announced to a cluster that has routes", flag)
 			}
@@ -99,12 +99,73 @@ func TestSeedIsNotAwaitedAgainWhenTheTableIsEmptied(t *testing.T) {
 func TestFileIsNotAwaitedOnceItsNodeHasDroppedTheFlagOrIsNoMember(t *testing.T) {
 	s := newSubscribedState(t)
 	other := &FirstRoutes{Cluster: member{s, "n2"}}
-	(&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n3"}}).Announce(t.Context())
+	(&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n3"}}).step(t.Context())
 	wantAwaited(t, other, "")
 
-	(&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}).Announce(t.Context())
+	(&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}).step(t.Context())
 	restarted := &FirstRoutes{Cluster: member{s, "n1"}}
 	wantAwaited(t, restarted, "")
-	restarted.Announce(t.Context())
+	restarted.step(t.Context())
 	wantAwaited(t, other, "")
+}
+
+// register starts an application, or restarts it. If acks is set, it acknowledges the current table.
+func register(t *testing.T, s *fakecluster.Cluster, acks bool) {
+	t.Helper()
+	commit(t, s, fsm.RegisterApp{Name: "app:4560", Node: "n1"})
+	if acks {
+		app, _ := s.View().App("app:4560")
+		commit(t, s, fsm.AckApps{Acks: []fsm.AppAck{{Name: app.Name, Serial: app.Serial, Version: s.View().TableVersion()}}})
+	}
+}
+
+func TestClusterThatServesRoutesNeverBeginsToWait(t *testing.T) {
+	for _, flag := range []string{RoutesFlag, PlatformFlag, SeedFlag} {
+		s := newSubscribedState(t)
+		register(t, s, true)
+		upgraded, other := &FirstRoutes{Flag: flag, Cluster: member{s, "n1"}}, &FirstRoutes{Cluster: member{s, "n2"}}
+		wantAwaited(t, upgraded, "")
+		if !upgraded.step(t.Context()) {
+			t.Errorf("--%s is still watched", flag)
+		}
+		wantAwaited(t, other, "")
+
+		register(t, s, false)
+		upgraded.step(t.Context())
+		wantAwaited(t, upgraded, "")
+		wantAwaited(t, other, "")
+	}
+}
+
+func TestWaitDoesNotReturnWhenTheLastLoadedRouteIsRemoved(t *testing.T) {
+	s := newSubscribedState(t)
+	own, other := &FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}, &FirstRoutes{Cluster: member{s, "n2"}}
+	commitAndStep := func(op fsm.Op) {
+		commit(t, s, op)
+		if own.step(t.Context()) {
+			t.Fatal("the file is no longer watched, although no application has routes")
+		}
+	}
+	commitAndStep(fsm.RegisterApp{Name: "app:4560", Node: "n1"})
+	wantAwaited(t, other, "--routes-file of node n1")
+	commitAndStep(loadOf(tableTo("a")))
+	register(t, s, true)
+	own.step(t.Context())
+
+	commit(t, s, loadOf("newrt|start\nnewrt|end\n"))
+	wantAwaited(t, own, "")
+	wantAwaited(t, other, "")
+}
+
+func TestApplicationWithOnlyMEIDsKeepsItsSeedTable(t *testing.T) {
+	s := newState(t)
+	commit(t, s, fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 1, Supports: fsm.ProgramVersion}})
+	commit(t, s, loadOf("meid_map|start\nmme_ar|a:1|gnb\nmeid_map|end|1\n"))
+	register(t, s, true)
+	f := &FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}
+	f.step(t.Context())
+
+	commit(t, s, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Subscribe, SubID: 1, Endpoint: "x:1"}}})
+	f.step(t.Context())
+	wantAwaited(t, f, "--routes-file")
 }
