@@ -25,6 +25,8 @@ type endpoint struct {
 	dead atomic.Bool // groups skip it
 	ours atomic.Bool // it is a listener of this cluster, so nothing is sent there
 
+	heldLink atomic.Bool // a link has waited for it since its last lasting connection ended
+
 	// Guarded by outbox.mu.
 	connecting bool
 	backoff    wake.Backoff
@@ -100,11 +102,11 @@ func (e *endpoint) awaitRetry() bool {
 }
 
 // isRetryDue reports whether the endpoint has waited long enough since its last failure. The delay does not grow while
-// messages wait, in the queue or possibly in a link's backlog, because they would arrive that much older.
+// messages wait, in the queue or in a link's backlog, because they would arrive that much older.
 func (e *endpoint) isRetryDue(waited time.Duration) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.counts.Queued > 0 || e.mayBeRestarting {
+	if e.counts.Queued > 0 || e.mayBeRestarting && e.heldLink.Load() {
 		return waited >= min(e.retryDelay, e.relay.cfg.Backoff)
 	}
 	return waited >= e.retryDelay
@@ -215,6 +217,7 @@ func (e *endpoint) reset() {
 func (e *endpoint) resetBackoff() {
 	e.backoff.Reset()
 	e.retryDelay = 0
+	e.heldLink.Store(false)
 }
 
 // broken closes a failed connection, and reconnects if the endpoint is in use. A short-lived connection counts as a

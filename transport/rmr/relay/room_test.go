@@ -262,6 +262,29 @@ func TestRestartingEndpointDelaysNoOther(t *testing.T) {
 	})
 }
 
+// Behind a proxy, each attempt would succeed for a moment and lose messages.
+func TestDeadGroupMemberThatHoldsUpNoLinkIsDialedSeldom(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		dead, live := memnet.RefusingAddress(t), readEvery(t, 0)
+		var dials atomic.Int32
+		n := start(t, relay.Config{})
+		n.SetDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+			if address == dead {
+				dials.Add(1)
+			}
+			return memnet.For(t).DialContext(ctx, network, address)
+		})
+		n.load(t, "mse | 1000 | -1 | "+dead+","+live.address)
+		for range 120 {
+			n.sendAsLink(t, 1, "")
+			time.Sleep(100 * time.Millisecond)
+		}
+		if got := dials.Load(); got != 4 {
+			t.Errorf("%d attempts in 12s, want 4", got)
+		}
+	})
+}
+
 func TestLinkGivesUpADeadApplicationBehindAProxy(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		proxy := listen(t)
