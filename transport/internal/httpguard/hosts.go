@@ -69,8 +69,9 @@ func CheckPage(origin string, allowed []string) error {
 
 // isKnownName reports whether host is localhost, a name below it, or one of the allowed names, where "*" allows all.
 func isKnownName(host string, allowed []string) bool {
+	host = strings.TrimSuffix(host, ".")
 	matches := func(name string) bool {
-		return name == "*" || name != "" && strings.EqualFold(strings.TrimSuffix(host, "."), strings.TrimSuffix(name, "."))
+		return name == "*" || name != "" && strings.EqualFold(host, strings.TrimSuffix(name, "."))
 	}
 	return matches("localhost") || strings.HasSuffix(strings.ToLower(host), ".localhost") || slices.ContainsFunc(allowed, matches)
 }

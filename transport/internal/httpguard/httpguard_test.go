@@ -27,7 +27,7 @@ func TestCheckHost(t *testing.T) {
 	}
 	for host, want := range map[string]bool{
 		"": true, "127.0.0.1:7480": true, "[::1]:7480": true, "[::1]": true, "LocalHost.:1": true, "FLOE.test": true,
-		"floe.LocalHost:7480": true, "notlocalhost": false,
+		"floe.LocalHost:7480": true, "floe.localhost.": true, "notlocalhost": false,
 		"other.test:7480": false, "localhost.other.test": false, "127.0.0.1.other.test": false, "a.floe.test": false, ".": false,
 	} {
 		if passes("127.0.0.2", host, "", "floe.test.") != want || passes("::1", host, "floe.test") != want {
