@@ -19,17 +19,22 @@ func (s *search) narrow(found []candidate, dir string) []candidate {
 		return found
 	}
 
-	nearest := found[0]
-	if nearest.distance < found[1].distance && (s.isNamedInTree(nearest, dir) || s.haveOneLayout(found, dir)) {
-		return found[:1]
-	}
-
 	offered := s.directlyUnder(found, 1)
-	if len(offered) == 1 && !s.isUsedInItsTree(offered[0]) { // it is there for other trees, as on an include path
+	isNearestOffered := len(offered) > 0 && offered[0] == found[0]
+	switch {
+	case isNearestOffered && s.isOwn(found, dir):
+		return found[:1]
+	case hasOneNearest(found) && s.haveOneLayout(found, dir):
+		if len(offered) == 0 || isNearestOffered { // otherwise the user has named the directory of a farther one
+			return found[:1]
+		}
+	case len(offered) == 1 && !s.isUsedInItsTree(offered[0], dir): // it is there for other trees, as on an include path
 		return offered
 	}
 	return found
 }
+
+func hasOneNearest(sorted []candidate) bool { return sorted[0].distance < sorted[1].distance }
 
 // directlyUnder returns the candidates whose directory was named at least that many times.
 func (s *search) directlyUnder(found []candidate, times int) []candidate {
@@ -44,13 +49,13 @@ func (s *search) directlyUnder(found []candidate, times int) []candidate {
 	})
 }
 
-// isNamedInTree reports whether the user has named the candidate's directory in addition to a tree that has it and dir.
-func (s *search) isNamedInTree(c candidate, dir string) bool {
+// isOwn reports whether one copy is the nearest, and its directory lies below a named one that has dir too.
+func (s *search) isOwn(sorted []candidate, dir string) bool {
 	isTree := func(named string) bool {
-		below := pathBetween(named, c.dir)
+		below := pathBetween(named, sorted[0].dir)
 		return below != "." && filepath.IsLocal(below) && filepath.IsLocal(pathBetween(named, dir))
 	}
-	return len(s.directlyUnder([]candidate{c}, 1)) > 0 && slices.ContainsFunc(s.named, isTree)
+	return hasOneNearest(sorted) && slices.ContainsFunc(s.named, isTree)
 }
 
 // haveOneLayout reports whether the nearest copy is a file of the load, and all others lie at the same place in their trees.
@@ -68,16 +73,17 @@ func (s *search) haveOneLayout(sorted []candidate, dir string) bool {
 	})
 }
 
-// isUsedInItsTree reports whether the candidate has an interface, or a file below its directory includes one of its name.
-func (s *search) isUsedInItsTree(c candidate) bool {
+// isUsedInItsTree reports whether the candidate has an interface, or a file of its tree includes one of its name.
+func (s *search) isUsedInItsTree(c candidate, dir string) bool {
 	own, _ := tokensOf(c.path) // the load reports any error
 	if slices.ContainsFunc(own, func(t token) bool { return t.text == "interface" }) {
 		return true
 	}
 
+	tree := branchTo(c.dir, dir)
 	hasItsName := func(included string) bool { return filepath.Base(included) == filepath.Base(c.path) }
 	return slices.ContainsFunc(s.files, func(file string) bool {
-		if !filepath.IsLocal(pathBetween(c.dir, file)) {
+		if !filepath.IsLocal(pathBetween(tree, file)) {
 			return false
 		}
 		tokens, _ := tokensOf(file)
@@ -85,8 +91,15 @@ func (s *search) isUsedInItsTree(c candidate) bool {
 	})
 }
 
+// branchTo returns the highest directory that contains target but not dir, or target if that contains dir.
+func branchTo(target, dir string) string {
+	relative := pathBetween(dir, target)
+	parts := strings.Split(relative, string(filepath.Separator))
+	return filepath.Join(dir, filepath.Join(parts[:min(levelsUp(relative)+1, len(parts))]...))
+}
+
 // ambiguousInclude names the copies that an #include in dir may mean, and the ways to choose one.
-func ambiguousInclude(name, dir string, found []candidate) error {
+func (s *search) ambiguousInclude(name, dir string, found []candidate) error {
 	var copies, dirs, spellings []string
 	for _, c := range found {
 		copies = append(copies, c.path)
@@ -94,7 +107,11 @@ func ambiguousInclude(name, dir string, found []candidate) error {
 		spellings = append(spellings, `"`+filepath.ToSlash(pathBetween(dir, c.path))+`"`)
 	}
 
-	return fmt.Errorf("the included file %.200q may be %s, which differ in their text or includes; name %s twice among the paths to "+
-		"prefer it, write #include %s, or move a stale copy away",
-		name, strings.Join(copies, " or "), strings.Join(dirs, " or "), strings.Join(spellings, " or "))
+	own := ""
+	if s.isOwn(found, dir) {
+		own = fmt.Sprintf("add %s to the paths if this tree means its own copy, ", found[0].dir)
+	}
+	return fmt.Errorf("the included file %.200q may be %s, which differ in their text or includes; %sname %s twice among the paths to "+
+		"prefer it for all trees, write #include %s, or move a stale copy away",
+		name, strings.Join(copies, " or "), own, strings.Join(dirs, " or "), strings.Join(spellings, " or "))
 }

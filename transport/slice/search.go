@@ -52,7 +52,7 @@ func (s *search) find(name, dir string) (path string, isBeside bool, err error) 
 		return "", false, nil
 	}
 	if !s.areAlike(found, map[string]bool{}) {
-		return "", false, ambiguousInclude(name, dir, found)
+		return "", false, s.ambiguousInclude(name, dir, found)
 	}
 	return found[0].path, found[0].dir == dir, nil
 }
@@ -159,7 +159,7 @@ func (s *search) areAlike(files []candidate, seen map[string]bool) bool {
 	var tokens []token
 	for i, path := range paths {
 		other, err := tokensOf(path)
-		if err != nil || i > 0 && !slices.EqualFunc(other, tokens, isSameToken) {
+		if err != nil || i > 0 && !slices.Equal(withoutLayout(other), withoutLayout(tokens)) {
 			return false
 		}
 		tokens = other
@@ -185,9 +185,20 @@ func tokensOf(path string) ([]token, error) {
 	return scan(path, text)
 }
 
-// isSameToken also compares the breaks before two tokens, because those matter in a directive.
-func isSameToken(a, b token) bool {
-	return a.text == b.text && a.first == b.first && (a.first || a.spaced == b.spaced)
+// withoutLayout returns the texts of the tokens. A directive stays one text, because its spaces and its end matter.
+func withoutLayout(tokens []token) (texts []string) {
+	for len(tokens) > 0 {
+		var line []token
+		line, tokens = cutLine(tokens)
+		if line[0].text == "#" {
+			texts = append(texts, join(line))
+			continue
+		}
+		for _, t := range line {
+			texts = append(texts, t.text)
+		}
+	}
+	return texts
 }
 
 // includesOf returns the names that a file includes in any branch.

@@ -40,7 +40,8 @@ func TestTreeGetsItsOwnCopyOrIsRefused(t *testing.T) {
 		{"arm/State.ice", "base/inc/State.ice", "State.ice", map[string]string{
 			"arm base base/inc": own, "base": own, "arm base/api base/inc base/inc": own, "arm base/api base/inc": refused,
 			"arm base": `base/api/Base.ice:1: the included file "State.ice" may be base/inc/State.ice or arm/State.ice, ` +
-				`which differ in their text or includes; name base/inc or arm twice among the paths to prefer it, ` +
+				`which differ in their text or includes; add base/inc to the paths if this tree means its own copy, ` +
+				`name base/inc or arm twice among the paths to prefer it for all trees, ` +
 				`write #include "../inc/State.ice" or "../../arm/State.ice", or move a stale copy away`}},
 		{"arm/State.ice", "base/inc/State.ice", "../inc/State.ice", map[string]string{"arm base": own}},
 		{"arm/common/State.ice", "base/include/common/State.ice", "common/State.ice", map[string]string{
@@ -118,10 +119,11 @@ func TestTreesWithPreferredDirectoriesNeedTheirOwn(t *testing.T) {
 	})
 }
 
-func TestCopiesThatDifferOnlyInCommentsAreAlike(t *testing.T) {
+func TestCopiesThatDifferOnlyInCommentsAndLayoutAreAlike(t *testing.T) {
 	const original = "#define N(x) x\nenum S { a, N(current) }"
 	for text, want := range map[string]string{
 		"// a copy\n  #define N(x) x /* why */\n\nenum S { a, N(current) }\n\n": "f(s=current)",
+		"#define N(x) x\nenum S\n{\n  a,\n  N(current)\n}":                      "f(s=current)",
 		"#define N (x) x\nenum S { a, N(current) }":                             "which differ",
 		"#define N(x) x enum S { a, N(current) }":                               "which differ",
 	} {
@@ -147,4 +149,35 @@ func TestEquallyNearCopiesOfOneLayoutAreRefused(t *testing.T) {
 		"app/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
 	})
 	expectLoads(t, map[string]string{".": "which differ"})
+}
+
+func TestOneLayoutDoesNotOverruleANamedDirectory(t *testing.T) {
+	writeFiles(t, map[string]string{
+		"sdk/include/S.ice": "enum S { a, sdk }", "app/include/S.ice": "enum S { a, own }",
+		"app/src/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
+	})
+	expectLoads(t, map[string]string{
+		"sdk/include app": "which differ", "sdk sdk/include app": "which differ", "sdk/include sdk/include app": "f(s=sdk)",
+		"sdk app": "f(s=own)", "sdk/include app app/include": "f(s=own)", "sdk/include app/src app/include": "f(s=own)",
+	})
+}
+
+func TestDirectoryThatOneTreeAddsDoesNotChooseForAnother(t *testing.T) {
+	writeFiles(t, map[string]string{
+		"arm/include/S.ice": "enum S { a, arm }", "arm/src/Arm.ice": "#include <S.ice>",
+		"base/common/S.ice": "enum S { a, own }", "base/src/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
+	})
+	const advice = "add base/common to the paths"
+	expectLoads(t, map[string]string{
+		"arm arm/include base": advice, ". arm/include": advice,
+		"arm arm/include base base/common": "f(s=own)", ". arm/include base/common": "f(s=own)",
+	})
+}
+
+func TestTreeOutsideTheNamedDirectoriesIsNotToldToAddOne(t *testing.T) {
+	writeFiles(t, map[string]string{
+		"one/inc/S.ice": "enum S { a, one }", "two/S.ice": "enum S { a, two }", "two/Own.ice": "#include <S.ice>",
+		"app/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
+	})
+	expectLoads(t, map[string]string{"one two app": "which differ in their text or includes; name "})
 }
