@@ -25,8 +25,6 @@ type endpoint struct {
 	dead atomic.Bool // groups skip it
 	ours atomic.Bool // it is a listener of this cluster, so nothing is sent there
 
-	heldLink atomic.Bool // a link has waited for it since its last lasting connection ended
-
 	// Guarded by outbox.mu.
 	connecting bool
 	backoff    wake.Backoff
@@ -38,6 +36,7 @@ type endpoint struct {
 	// Also guarded by outbox.mu, and valid while retryDelay is not 0.
 	restartDeadline time.Time // readingTime after the first of the consecutive failures
 	mayBeRestarting bool      // no attempt has failed since restartDeadline
+	closedAtOnce    bool      // the last attempt was accepted and then closed, as by a proxy without a backend
 }
 
 func newEndpoint(r *Relay, id uint64, name string) *endpoint {
@@ -102,11 +101,12 @@ func (e *endpoint) awaitRetry() bool {
 }
 
 // isRetryDue reports whether the endpoint has waited long enough since its last failure. The delay does not grow while
-// messages wait, in the queue or in a link's backlog, because they would arrive that much older.
+// messages wait, in the queue or possibly in a link's backlog, because they would arrive that much older. The backlog does not
+// hasten attempts that a proxy accepts, since each loses messages.
 func (e *endpoint) isRetryDue(waited time.Duration) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.counts.Queued > 0 || e.mayBeRestarting && e.heldLink.Load() {
+	if e.counts.Queued > 0 || e.mayBeRestarting && (!e.closedAtOnce || !time.Now().Before(e.restartDeadline)) {
 		return waited >= min(e.retryDelay, e.relay.cfg.Backoff)
 	}
 	return waited >= e.retryDelay
@@ -167,7 +167,7 @@ func (e *endpoint) dialFailed(err error) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	first := e.retryDelay == 0
-	e.scheduleRetry()
+	e.scheduleRetry(false)
 	ours := errors.As(err, new(*loopError))
 	wasOurs := e.ours.Swap(ours)
 	switch {
@@ -192,12 +192,12 @@ func (e *endpoint) dialFailed(err error) bool {
 }
 
 // scheduleRetry records a failed connection attempt, and sets the delay before the next one.
-func (e *endpoint) scheduleRetry() {
+func (e *endpoint) scheduleRetry(closedAtOnce bool) {
 	now := time.Now()
 	if e.retryDelay == 0 {
 		e.restartDeadline = now.Add(readingTime)
 	}
-	e.mayBeRestarting = now.Before(e.restartDeadline)
+	e.mayBeRestarting, e.closedAtOnce = now.Before(e.restartDeadline), closedAtOnce
 	e.retryDelay = e.backoff.Next()
 }
 
@@ -217,7 +217,6 @@ func (e *endpoint) reset() {
 func (e *endpoint) resetBackoff() {
 	e.backoff.Reset()
 	e.retryDelay = 0
-	e.heldLink.Store(false)
 }
 
 // broken closes a failed connection, and reconnects if the endpoint is in use. A short-lived connection counts as a
@@ -234,7 +233,7 @@ func (e *endpoint) broken(l *link, err error) {
 	if time.Since(l.opened) >= e.relay.cfg.Backoff {
 		e.resetBackoff()
 	} else {
-		e.scheduleRetry()
+		e.scheduleRetry(true)
 		e.dead.Store(true)
 		e.wakeLinks() // they may have taken the connection for a reader
 	}

@@ -188,7 +188,7 @@ func TestDeadEndpointWithoutWaitingMessagesIsDialedSeldom(t *testing.T) {
 		})
 		n.load(t, "mse | 1 | -1 | "+memnet.RefusingAddress(t))
 		send(t, newClient("s:1"), n.rmr, text(1, ""))
-		time.Sleep(20 * time.Second) // between two attempts
+		time.Sleep(15 * time.Second)
 
 		dials.Store(0)
 		time.Sleep(40 * time.Second)

@@ -53,13 +53,6 @@ func (t *router) mustWait(m *proto.Message, size int) bool {
 			oneReads = true
 		}
 	}
-	if oneReads {
-		for name := range t.snap.destinations(entry) {
-			if e := t.relay.endpoints[name]; e != nil {
-				e.heldLink.Store(true)
-			}
-		}
-	}
 	return oneReads
 }
 

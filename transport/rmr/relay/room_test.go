@@ -262,46 +262,77 @@ func TestRestartingEndpointDelaysNoOther(t *testing.T) {
 	})
 }
 
-// Behind a proxy, each attempt would succeed for a moment and lose messages.
-func TestDeadGroupMemberThatHoldsUpNoLinkIsDialedSeldom(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		dead, live := memnet.RefusingAddress(t), readEvery(t, 0)
-		var dials atomic.Int32
-		n := start(t, relay.Config{})
-		n.SetDial(func(ctx context.Context, network, address string) (net.Conn, error) {
-			if address == dead {
-				dials.Add(1)
+// deadProxy returns the address of a proxy that closes each connection at once, and its count of them.
+func deadProxy(t *testing.T) (string, *atomic.Int32) {
+	proxy, accepted := listen(t), new(atomic.Int32)
+	var accepting sync.WaitGroup
+	accepting.Go(func() {
+		for {
+			nc, err := proxy.Accept()
+			if err != nil {
+				return
 			}
-			return memnet.For(t).DialContext(ctx, network, address)
-		})
-		n.load(t, "mse | 1000 | -1 | "+dead+","+live.address)
+			accepted.Add(1)
+			_ = nc.Close()
+		}
+	})
+	t.Cleanup(func() {
+		_ = proxy.Close()
+		accepting.Wait()
+	})
+	return proxy.Addr().String(), accepted
+}
+
+// Each connection would take some of the group's messages, and lose them.
+func TestDeadGroupMemberBehindAProxyIsDialedSeldom(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		proxy, accepted := deadProxy(t)
+		n := start(t, relay.Config{})
+		n.load(t, "mse | 1000 | -1 | "+proxy+","+readEvery(t, 0).address)
+		n.sendAsLink(t, 2, "")
+		time.Sleep(50 * time.Millisecond) // a message at the instant of an attempt could be queued, and hasten the next
 		for range 120 {
 			n.sendAsLink(t, 1, "")
 			time.Sleep(100 * time.Millisecond)
 		}
-		if got := dials.Load(); got != 4 {
-			t.Errorf("%d attempts in 12s, want 4", got)
+		if got := accepted.Load(); got != 5 {
+			t.Errorf("%d connections in 12s, want 5", got)
+		}
+	})
+}
+
+func TestQuietLinkKeepsItsBacklogThroughASecondRestart(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		address := memnet.RefusingAddress(t)
+		n := start(t, relay.Config{})
+		n.load(t, "mse | 1000 | -1 | "+address)
+		n.sendAsLink(t, 1, "")
+		time.Sleep(3500 * time.Millisecond)
+
+		l := listenAt(t, "tcp", address)
+		var accepting sync.WaitGroup
+		accepting.Go(func() {
+			if nc, err := l.Accept(); err == nil {
+				time.Sleep(2 * time.Second)
+				_ = nc.Close()
+			}
+		})
+		time.Sleep(2250 * time.Millisecond)
+		_ = l.Close()
+		accepting.Wait()
+		time.Sleep(time.Second / 2)
+
+		if took := n.sendAsLink(t, 1, ""); took < 9*time.Second {
+			t.Errorf("the link waited for %v, want about 10s", took)
 		}
 	})
 }
 
 func TestLinkGivesUpADeadApplicationBehindAProxy(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		proxy := listen(t)
-		var accepting sync.WaitGroup
-		defer accepting.Wait()
-		defer proxy.Close()
-		accepting.Go(func() {
-			for {
-				nc, err := proxy.Accept()
-				if err != nil {
-					return
-				}
-				_ = nc.Close()
-			}
-		})
+		proxy, _ := deadProxy(t)
 		n := start(t, relay.Config{Queue: 10})
-		n.load(t, "mse | 1000 | -1 | "+proxy.Addr().String())
+		n.load(t, "mse | 1000 | -1 | "+proxy)
 
 		if took := n.sendAsLink(t, burst, ""); took > 12*time.Second {
 			t.Errorf("the link waited for %v, want about 10s", took)
