@@ -45,7 +45,7 @@ func (f *FirstRoutes) step(ctx context.Context) (done bool) {
 	switch {
 	case !mayBeAwaited(v, f.Flag):
 		return record(ctx, f.Cluster, history, now, false) == nil
-	case f.isTooLate(v):
+	case isTooLate(v):
 		now.Sum = servedSum
 		return record(ctx, f.Cluster, history, now, true) == nil
 	case !hasOtherRoutes(v):
@@ -57,9 +57,8 @@ func (f *FirstRoutes) step(ctx context.Context) (done bool) {
 
 // isTooLate reports whether an application has taken routes from the cluster, and so has no seed table left to protect.
 // During a wait without such routes, an acknowledgement can only be that of an earlier MEID map.
-func (f *FirstRoutes) isTooLate(v *fsm.View) bool {
-	own, _ := v.File(firstRoutesFile).Copy(f.Cluster.ID())
-	if v.Routes.MapOnly || own.Sum != "" && !hasOtherRoutes(v) {
+func isTooLate(v *fsm.View) bool {
+	if v.Routes.MapOnly || len(announced(v)) > 0 && !hasOtherRoutes(v) {
 		return false
 	}
 	return slices.ContainsFunc(v.Apps, func(a fsm.App) bool { return a.Acked > 0 })
@@ -70,17 +69,24 @@ func (f *FirstRoutes) Awaited(v *fsm.View) string {
 	if hasOtherRoutes(v) {
 		return ""
 	}
-	if mayBeAwaited(v, f.Flag) && !f.isTooLate(v) {
+	if mayBeAwaited(v, f.Flag) && !isTooLate(v) {
 		return "--" + f.Flag
 	}
 
-	for _, c := range v.File(firstRoutesFile).Copies {
-		_, isMember := v.Member(c.Node)
-		if isMember && c.Node != f.Cluster.ID() && mayBeAwaited(v, c.Sum) {
+	for _, c := range announced(v) {
+		if c.Node != f.Cluster.ID() {
 			return fmt.Sprintf("--%s of node %s", c.Sum, c.Node)
 		}
 	}
 	return ""
+}
+
+// announced returns the entries of the members whose file may be awaited.
+func announced(v *fsm.View) []fsm.FileCopy {
+	return slices.DeleteFunc(slices.Clone(v.File(firstRoutesFile).Copies), func(c fsm.FileCopy) bool {
+		_, isMember := v.Member(c.Node)
+		return !isMember || !mayBeAwaited(v, c.Sum)
+	})
 }
 
 // mayBeAwaited reports whether no file of that flag was ever applied, and the wait has not ended without one.

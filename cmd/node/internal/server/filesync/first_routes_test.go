@@ -167,5 +167,6 @@ func TestApplicationWithOnlyMEIDsKeepsItsSeedTable(t *testing.T) {
 
 	commit(t, s, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Subscribe, SubID: 1, Endpoint: "x:1"}}})
 	f.step(t.Context())
+	(&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n2"}}).step(t.Context())
 	wantAwaited(t, f, "--routes-file")
 }
