@@ -148,7 +148,7 @@ func TestEquallyNearCopiesOfOneLayoutAreRefused(t *testing.T) {
 		"one/S.ice": "enum S { a, one }", "two/one/S.ice": "enum S { a, two }",
 		"app/Main.ice": "#include <S.ice>\ninterface I { void f(S s); }",
 	})
-	expectLoads(t, map[string]string{".": "which differ"})
+	expectLoads(t, map[string]string{".": "which differ", ". one two/one": "which differ"})
 }
 
 func TestOneLayoutDoesNotOverruleANamedDirectory(t *testing.T) {

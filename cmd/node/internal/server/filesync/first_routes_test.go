@@ -1,6 +1,7 @@
 package filesync
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -169,4 +170,20 @@ func TestApplicationWithOnlyMEIDsKeepsItsSeedTable(t *testing.T) {
 	f.step(t.Context())
 	(&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n2"}}).step(t.Context())
 	wantAwaited(t, f, "--routes-file")
+}
+
+func TestWatchEndsOnlyWhenItsLastEntryIsCommitted(t *testing.T) {
+	s := newSubscribedState(t)
+	(&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}).step(t.Context())
+	restarted := &FirstRoutes{Cluster: member{s, "n1"}}
+
+	s.Fail(errors.New("no quorum"))
+	if restarted.step(t.Context()) {
+		t.Error("the watch has ended without a quorum")
+	}
+	s.Fail(nil)
+	if !restarted.step(t.Context()) {
+		t.Fatal("a node without a file keeps watching")
+	}
+	wantAwaited(t, &FirstRoutes{Cluster: member{s, "n2"}}, "")
 }
