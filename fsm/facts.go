@@ -35,9 +35,15 @@ func (o ChangeFacts) apply(d *draft) (Result, error) {
 	if err := d.checkDerived(next.State(), changes); err != nil {
 		return Result{}, err
 	}
-	known := d.Routes.Facts.Programs()
+	before := d.Routes
 	d.setFacts(next, changes)
-	if !slices.Equal(known, next.Programs()) {
+	switch {
+	case !next.Config().Empty():
+		d.Routes.ProvisionalAt = 0
+	case d.Version >= Version13 && !before.hasTable() && d.Routes.hasTable():
+		d.Routes.ProvisionalAt = d.at
+	}
+	if !slices.Equal(before.Facts.Programs(), next.Programs()) {
 		d.syncDialed()
 	}
 	r := d.routesResult()

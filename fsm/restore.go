@@ -274,8 +274,13 @@ func (d *draft) continueRoutes(replaced *View) {
 		meids = append(meids, meid)
 	}
 	r.Gone = updateTombstones(r.Gone, d.at, meids, r.union.MEIDs)
+	established := old.Established() || r.Established()
 	r.MapOnly = old.MapOnly && (r.MapOnly || r.Version == 0)
 	r.Version = d.at
+	r.ProvisionalAt = 0
+	if d.Version >= Version13 && r.hasTable() && !established {
+		r.ProvisionalAt = d.at
+	}
 	if old.LoadedAt != 0 {
 		r.LoadedAt = d.at
 	}

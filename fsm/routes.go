@@ -23,6 +23,9 @@ type Routes struct {
 	// MapOnly is true if MEIDs were set but there has never been a route or a loaded table. It is maintained from
 	// cluster version 4.
 	MapOnly bool
+	// ProvisionalAt is the index at which the first routes were derived, or 0 unless they are provisional: the routes are
+	// not yet [Routes.Established]. It needs [Version13], so routes of an earlier version are never provisional.
+	ProvisionalAt uint64
 
 	union routing.State
 	loads []load // uncommitted loads, longest idle first
@@ -30,6 +33,15 @@ type Routes struct {
 
 // State returns the effective routes: the union of the loaded and derived routes, in which derived ones take precedence.
 func (r Routes) State() routing.State { return r.union }
+
+// Established reports whether applications may rely on the cluster's routes instead of their seed files. That is so once
+// a table, a route or an rtmgr configuration was loaded, or an application has acknowledged derived routes.
+func (r Routes) Established() bool {
+	return r.hasTable() && r.ProvisionalAt == 0 || !r.Facts.Config().Empty()
+}
+
+// hasTable reports whether there has been a route or a loaded table.
+func (r Routes) hasTable() bool { return r.Version != 0 && !r.MapOnly }
 
 // empty reports whether a snapshot can omit the routes.
 func (r Routes) empty() bool { return r.Version == 0 && r.Gone.Len() == 0 && len(r.loads) == 0 }
@@ -74,6 +86,9 @@ func (o ChangeRoutes) apply(d *draft) (Result, error) {
 // MEIDs. The first full table counts as a change even if it is empty, so that a seed file cannot overwrite it later.
 func (d *draft) setLoaded(next, union routing.State, touched []string, c routing.Changes, table bool) {
 	r := &d.Routes
+	if table || next.Table.Len() > 0 {
+		r.ProvisionalAt = 0
+	}
 	if c.Empty() && (r.LoadedAt != 0 && !r.MapOnly || !table) {
 		return
 	}

@@ -36,7 +36,8 @@ func graphNode() *node {
 // may be added but never changed.
 func goldenSnapshots() map[string]*node {
 	return map[string]*node{"graph": graphNode(), "routes": routesNode(), "apps": appsNode(), "facts": factsNode(), "restore": restoringNode(), "messages": messagesNode(), "tokens": tokensNode(),
-		"grants": protectedNode(), "version6": version6Node(), "version12": version12Node(), "version13": version13Node()}
+		"grants": protectedNode(), "version6": version6Node(), "version12": version12Node(), "version13": version13Node(),
+		"provisional": provisionalNode()}
 }
 
 // version6Node adds a policy, standby mode, an exception, certificates and the access default to factsNode.

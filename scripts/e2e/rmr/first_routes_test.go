@@ -31,3 +31,18 @@ func TestNodeWithoutTheFlagSendsNoTableUntilAnotherNodesRoutesFileAppears(t *tes
 		t.Error("the subscription has no route")
 	}
 }
+
+func TestEmptyTableEndsTheWaitForARoutesFile(t *testing.T) {
+	t.Parallel()
+	n := floetest.StartNode(t, "n1", "--nbi", ":3800", "--routes-file", filepath.Join(t.TempDir(), "missing.rtg"))
+	harness.LoadRoutes(t, n, "meid_map|start\nmme_ar|e:1|gnb\nmeid_map|end|1\n")
+	subscribeAt(t, n, floetest.NewIP(t))
+	waitProblem(n, "until --routes-file is loaded")
+	app := harness.StartApp(t, n, rmrapp.Config{})
+
+	harness.LoadRoutes(t, n, "newrt|start\nnewrt|end\n")
+	hasSubscription := func(a *rmrapp.App) bool { return a.Lookup(12050, 7, "") != nil }
+	if err := app.Wait(harness.Context(t), "has the subscription's route", hasSubscription); err != nil {
+		t.Fatal(err)
+	}
+}

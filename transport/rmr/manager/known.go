@@ -130,7 +130,7 @@ func (m *Manager) Warnings() []string { return m.codedWarnings().Warnings() }
 func (m *Manager) Findings() finding.List {
 	all := finding.Of(finding.AppUnreachable, m.Problems()...)
 	v := m.cfg.Cluster.View()
-	if file := m.cfg.AwaitedFile(v); file != "" && v.Routes.State().Table.Len() > 0 {
+	if file := m.cfg.AwaitedFile(v); file != "" {
 		all.Add(finding.Routes, "RMR applications get no table, and use their seed files or wait, until "+file+
 			" is loaded; correct that file, and restart its node unless it is a --routes-file, or add routes with floe routes load")
 	}

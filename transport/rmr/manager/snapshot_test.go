@@ -8,6 +8,7 @@ import (
 	"floe/fsm"
 	"floe/routing/derive"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/rmrapp"
 )
 
 func TestAppKeepsItsSeedFileWhileAFileWithRoutesIsAwaited(t *testing.T) {
@@ -15,7 +16,7 @@ func TestAppKeepsItsSeedFileWhileAFileWithRoutesIsAwaited(t *testing.T) {
 		g := newFakeNode(t)
 		m := serve(t, g, func(c *Config) {
 			c.AwaitedFile = func(v *fsm.View) string {
-				if v.Routes.LoadedAt == 0 {
+				if v.Routes.ProvisionalAt != 0 {
 					return "--routes-file"
 				}
 				return ""
@@ -25,6 +26,8 @@ func TestAppKeepsItsSeedFileWhileAFileWithRoutesIsAwaited(t *testing.T) {
 			return strings.Contains(strings.Join(m.Findings().Problems(), "\n"), "until --routes-file is loaded")
 		}
 		e2t := startServed(t, m.address, onHost(t, "e2term", "10.0.0.1"), seeded)
+		g.load(t, "updatert|start", "mme_ar|o:1|m1")
+		wait(t, e2t, "has the map", func(a *rmrapp.App) bool { return a.MEIDs()["m1"] == "o:1" })
 		if isReported() {
 			t.Error("a problem is reported before there are routes to hold back")
 		}

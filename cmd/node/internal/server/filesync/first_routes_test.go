@@ -1,6 +1,8 @@
 package filesync
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"testing"
 
@@ -23,11 +25,13 @@ func loadOf(text string) fsm.Op {
 	return fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(routing.Parse(text, routing.Options{}).Update)}
 }
 
+var subscription = fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Subscribe, SubID: 1, Endpoint: "x:1"}}}
+
 // newSubscribedState returns a cluster whose only routes are those of a subscription.
 func newSubscribedState(t *testing.T) *fakecluster.Cluster {
 	s := newState(t)
 	commit(t, s, fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 1, Supports: fsm.ProgramVersion}})
-	commit(t, s, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Subscribe, SubID: 1, Endpoint: "x:1"}}})
+	commit(t, s, subscription)
 	return s
 }
 
@@ -120,42 +124,90 @@ func register(t *testing.T, s *fakecluster.Cluster, acks bool) {
 	}
 }
 
-func TestClusterThatServesRoutesNeverBeginsToWait(t *testing.T) {
+func TestClusterThatHasServedRoutesNeverBeginsToWait(t *testing.T) {
 	for _, flag := range []string{RoutesFlag, PlatformFlag, SeedFlag} {
 		s := newSubscribedState(t)
 		register(t, s, true)
-		upgraded, other := &FirstRoutes{Flag: flag, Cluster: member{s, "n1"}}, &FirstRoutes{Cluster: member{s, "n2"}}
-		wantAwaited(t, upgraded, "")
-		if !upgraded.step(t.Context()) {
+		register(t, s, false)
+
+		late, other := &FirstRoutes{Flag: flag, Cluster: member{s, "n1"}}, &FirstRoutes{Cluster: member{s, "n2"}}
+		wantAwaited(t, late, "")
+		if !late.step(t.Context()) {
 			t.Errorf("--%s is still watched", flag)
 		}
-		wantAwaited(t, other, "")
-
-		register(t, s, false)
-		upgraded.step(t.Context())
-		wantAwaited(t, upgraded, "")
 		wantAwaited(t, other, "")
 	}
 }
 
-func TestWaitDoesNotReturnWhenTheLastLoadedRouteIsRemoved(t *testing.T) {
-	s := newSubscribedState(t)
-	own, other := &FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}, &FirstRoutes{Cluster: member{s, "n2"}}
-	commitAndStep := func(op fsm.Op) {
-		commit(t, s, op)
+func TestUpgradedClusterWithDerivedRoutesDoesNotWait(t *testing.T) {
+	s := fakecluster.New(fsm.New(fsm.Config{}))
+	commit(t, s, fsm.Init{ClusterID: "c", Version: fsm.Version12})
+	commit(t, s, subscription)
+	upgraded := &FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}
+	wantAwaited(t, upgraded, "")
+
+	commit(t, s, fsm.RaiseVersion{Version: fsm.Version13})
+	wantAwaited(t, upgraded, "")
+}
+
+func TestEmptyTableEndsTheWaitPermanently(t *testing.T) {
+	empty := loadOf("newrt|start\nnewrt|end\n")
+	for _, loads := range [][]fsm.Op{{empty}, {loadOf(tableTo("a")), empty}} {
+		s := newSubscribedState(t)
+		own, other := &FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}, &FirstRoutes{Cluster: member{s, "n2"}}
 		if own.step(t.Context()) {
-			t.Fatal("the file is no longer watched, although no application has routes")
+			t.Fatal("the watch has ended during the wait")
+		}
+		wantAwaited(t, other, "--routes-file of node n1")
+
+		for _, op := range loads {
+			commit(t, s, op)
+		}
+		wantAwaited(t, own, "")
+		wantAwaited(t, other, "")
+		if !own.step(t.Context()) {
+			t.Error("the file is still watched")
 		}
 	}
-	commitAndStep(fsm.RegisterApp{Name: "app:4560", Node: "n1"})
-	wantAwaited(t, other, "--routes-file of node n1")
-	commitAndStep(loadOf(tableTo("a")))
-	register(t, s, true)
+}
+
+func TestWaitIsAnnouncedAgainAfterARestore(t *testing.T) {
+	s := newSubscribedState(t)
+	var backup bytes.Buffer
+	if err := s.View().WriteBackup(&backup); err != nil {
+		t.Fatal(err)
+	}
+	own := &FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}
 	own.step(t.Context())
 
-	commit(t, s, loadOf("newrt|start\nnewrt|end\n"))
-	wantAwaited(t, own, "")
-	wantAwaited(t, other, "")
+	commit(t, s, fsm.StageRestore{Data: backup.Bytes(), Replace: true})
+	commit(t, s, fsm.CommitRestore{Parts: 1, Replace: true})
+	own.step(t.Context())
+	wantAwaited(t, &FirstRoutes{Cluster: member{s, "n2"}}, "--routes-file of node n1")
+}
+
+// countedReads counts a node's linearizable reads.
+type countedReads struct {
+	member
+	reads int
+}
+
+func (c *countedReads) Read(ctx context.Context) (*fsm.View, error) {
+	c.reads++
+	return c.member.Read(ctx)
+}
+
+func TestWaitingNodeNeedsTheLeaderOnlyForItsAnnouncement(t *testing.T) {
+	node := &countedReads{member: member{newSubscribedState(t), "n1"}}
+	f := &FirstRoutes{Flag: RoutesFlag, Cluster: node}
+	for range 3 {
+		if f.step(t.Context()) {
+			t.Fatal("the watch has ended during the wait")
+		}
+	}
+	if proposals := len(node.Proposals()); node.reads != 1 || proposals != 1 {
+		t.Errorf("%d reads and %d proposals, want one of each", node.reads, proposals)
+	}
 }
 
 func TestApplicationWithOnlyMEIDsKeepsItsSeedTable(t *testing.T) {
@@ -165,8 +217,9 @@ func TestApplicationWithOnlyMEIDsKeepsItsSeedTable(t *testing.T) {
 	register(t, s, true)
 	f := &FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}
 	f.step(t.Context())
+	wantAwaited(t, f, "") // a map alone erases no route
 
-	commit(t, s, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Subscribe, SubID: 1, Endpoint: "x:1"}}})
+	commit(t, s, subscription)
 	f.step(t.Context())
 	(&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n2"}}).step(t.Context())
 	wantAwaited(t, f, "--routes-file")
@@ -182,6 +235,11 @@ func TestWatchEndsOnlyWhenItsLastEntryIsCommitted(t *testing.T) {
 		t.Error("the watch has ended without a quorum")
 	}
 	s.Fail(nil)
+	s.Intercept(func(fsm.Op) error { return errors.New("leader lost") })
+	if restarted.step(t.Context()) {
+		t.Error("the watch has ended without its commit")
+	}
+	s.Intercept(nil)
 	if !restarted.step(t.Context()) {
 		t.Fatal("a node without a file keeps watching")
 	}
