@@ -262,8 +262,8 @@ func TestRestartingEndpointDelaysNoOther(t *testing.T) {
 	})
 }
 
-// deadProxy returns the address of a proxy that closes each connection at once, and its count of them.
-func deadProxy(t *testing.T) (string, *atomic.Int32) {
+// deadProxy returns the address of a proxy that closes each connection after a delay, and its count of them.
+func deadProxy(t *testing.T, delay time.Duration) (string, *atomic.Int32) {
 	proxy, accepted := listen(t), new(atomic.Int32)
 	var accepting sync.WaitGroup
 	accepting.Go(func() {
@@ -273,6 +273,7 @@ func deadProxy(t *testing.T) (string, *atomic.Int32) {
 				return
 			}
 			accepted.Add(1)
+			time.Sleep(delay)
 			_ = nc.Close()
 		}
 	})
@@ -286,11 +287,12 @@ func deadProxy(t *testing.T) (string, *atomic.Int32) {
 // Each connection would take some of the group's messages, and lose them.
 func TestDeadGroupMemberBehindAProxyIsDialedSeldom(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		proxy, accepted := deadProxy(t)
+		// Without a delay, the close can precede the write. The message then stays queued, which rightly hastens the next attempt.
+		proxy, accepted := deadProxy(t, time.Millisecond)
 		n := start(t, relay.Config{})
-		n.load(t, "mse | 1000 | -1 | "+proxy+","+readEvery(t, 0).address)
+		healthy := readEvery(t, 0)
+		n.load(t, "mse | 1000 | -1 | "+proxy+","+healthy.address)
 		n.sendAsLink(t, 2, "")
-		time.Sleep(50 * time.Millisecond) // a message at the instant of an attempt could be queued, and hasten the next
 		for range 120 {
 			n.sendAsLink(t, 1, "")
 			time.Sleep(100 * time.Millisecond)
@@ -298,29 +300,39 @@ func TestDeadGroupMemberBehindAProxyIsDialedSeldom(t *testing.T) {
 		if got := accepted.Load(); got != 5 {
 			t.Errorf("%d connections in 12s, want 5", got)
 		}
+		if got := healthy.got.Load(); got < 122-5 {
+			t.Errorf("the healthy member got %d of 122 messages, want all but one for each connection of the proxy", got)
+		}
 	})
 }
 
-func TestQuietLinkKeepsItsBacklogThroughASecondRestart(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		address := memnet.RefusingAddress(t)
-		n := start(t, relay.Config{})
-		n.load(t, "mse | 1000 | -1 | "+address)
-		n.sendAsLink(t, 1, "")
-		time.Sleep(3500 * time.Millisecond)
+// endTwice routes type 1000 to an application that is down at first, and then runs for 2 s without a message. It returns
+// the application's address.
+func endTwice(t *testing.T, n *node) string {
+	address := memnet.RefusingAddress(t)
+	n.load(t, "mse | 1000 | -1 | "+address)
+	n.sendAsLink(t, 1, "")
+	time.Sleep(3500 * time.Millisecond)
 
-		l := listenAt(t, "tcp", address)
-		var accepting sync.WaitGroup
-		accepting.Go(func() {
-			if nc, err := l.Accept(); err == nil {
-				time.Sleep(2 * time.Second)
-				_ = nc.Close()
-			}
-		})
-		time.Sleep(2250 * time.Millisecond)
-		_ = l.Close()
-		accepting.Wait()
-		time.Sleep(time.Second / 2)
+	l := listenAt(t, "tcp", address)
+	var accepting sync.WaitGroup
+	accepting.Go(func() {
+		if nc, err := l.Accept(); err == nil {
+			time.Sleep(2 * time.Second)
+			_ = nc.Close()
+		}
+	})
+	time.Sleep(2250 * time.Millisecond)
+	_ = l.Close()
+	accepting.Wait()
+	time.Sleep(time.Second / 2)
+	return address
+}
+
+func TestQuietLinkWaitsAgainAfterASecondEnd(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, relay.Config{})
+		endTwice(t, n)
 
 		if took := n.sendAsLink(t, 1, ""); took < 9*time.Second {
 			t.Errorf("the link waited for %v, want about 10s", took)
@@ -328,9 +340,28 @@ func TestQuietLinkKeepsItsBacklogThroughASecondRestart(t *testing.T) {
 	})
 }
 
+func TestQuietLinkKeepsItsBacklogThroughASecondRestart(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const backlog = 20
+		n := start(t, relay.Config{})
+		address := endTwice(t, n)
+
+		var link sync.WaitGroup
+		link.Go(func() { n.sendAsLink(t, backlog, "") })
+		time.Sleep(8 * time.Second) // past 10 s since the first failure
+		a := readFrom(t, listenAt(t, "tcp", address), 0)
+		link.Wait()
+		time.Sleep(time.Minute)
+
+		if got := a.got.Load(); got != backlog {
+			t.Errorf("%d of %d messages arrived", got, backlog)
+		}
+	})
+}
+
 func TestLinkGivesUpADeadApplicationBehindAProxy(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		proxy, _ := deadProxy(t)
+		proxy, _ := deadProxy(t, 0)
 		n := start(t, relay.Config{Queue: 10})
 		n.load(t, "mse | 1000 | -1 | "+proxy)
 
