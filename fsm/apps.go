@@ -185,9 +185,6 @@ func (d *draft) acknowledge(acks []AppAck) {
 			if a.Version == 0 && d.Apps[i].Dialed {
 				d.Apps[i].Acked = 0
 			}
-			if a.Version >= d.Routes.ProvisionalAt { // an earlier version had only MEIDs
-				d.Routes.ProvisionalAt = 0
-			}
 		}
 	}
 	d.pruneTombstones()

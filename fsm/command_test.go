@@ -80,6 +80,7 @@ func golden() map[string]fsm.Command {
 		"register-app":         fsm.RegisterApp{Name: "app1:4560", Control: []string{"app1:4561", "10.0.0.5:4561"}, Node: "n1", Time: 1700000000000000002},
 		"forget-apps":          fsm.ForgetApps{Apps: []fsm.AppRef{{Name: "app1:4560", Serial: 9}}, Reason: "silent for 24h"},
 		"vacate-apps":          fsm.VacateApps{Apps: []fsm.AppRef{{Name: "app1:4560", Serial: 9}}},
+		"establish-routes":     fsm.EstablishRoutes{},
 		"ack-apps":             fsm.AckApps{Acks: []fsm.AppAck{{Name: "app1:4560", Serial: 9, Version: 8}}},
 		"set-serving":          fsm.SetServing{Out: []string{"n2"}, In: []string{"n3"}, Assign: []fsm.Assignment{{Name: "app1:4560", Serial: 9, Node: "n1"}}},
 		"set-standby":          fsm.SetStandby{On: true},

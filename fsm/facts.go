@@ -39,9 +39,9 @@ func (o ChangeFacts) apply(d *draft) (Result, error) {
 	d.setFacts(next, changes)
 	switch {
 	case !next.Config().Empty():
-		d.Routes.ProvisionalAt = 0
+		d.Routes.Provisional = false
 	case d.Version >= Version13 && !before.hasTable() && d.Routes.hasTable():
-		d.Routes.ProvisionalAt = d.at
+		d.Routes.Provisional = true
 	}
 	if !slices.Equal(before.Facts.Programs(), next.Programs()) {
 		d.syncDialed()

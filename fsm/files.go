@@ -22,6 +22,10 @@ type File struct {
 	Copies []FileCopy `codec:"c,omitempty"`
 }
 
+// FirstRoutesFile names a history in which each node's copy has no checksum, but the flag with which that node names a
+// file of first routes. Any node may serve an application, so those without a file must know of it too.
+const FirstRoutesFile = "first-routes"
+
 // FileCopy is one node's copy of a [File].
 type FileCopy struct {
 	Node string `codec:"o"`
@@ -36,6 +40,14 @@ func (v *View) File(name string) File {
 		return v.Files[i]
 	}
 	return File{Name: name}
+}
+
+// filesWith returns v's histories with f in place of its namesake. A history without copies is left out.
+func (v *View) filesWith(f File) []File {
+	if len(f.Copies) == 0 {
+		return slices.DeleteFunc(slices.Clone(v.Files), func(other File) bool { return other.Name == f.Name })
+	}
+	return put(v.Files, f, func(f File) string { return f.Name })
 }
 
 // Copy returns the version that the node read last, and whether it has read the file.
@@ -66,6 +78,6 @@ func (o NoteFile) apply(d *draft) (Result, error) {
 		f.Applied = append(without(f.Applied, []string{o.Copy.Sum}), o.Copy.Sum)
 		f.Applied = f.Applied[max(0, len(f.Applied)-maxFileVersions(d.Version)):]
 	}
-	d.Files = put(d.Files, f, func(f File) string { return f.Name })
+	d.Files = d.filesWith(f)
 	return Result{}, nil
 }

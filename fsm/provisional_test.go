@@ -27,7 +27,7 @@ func standingOf(t *testing.T, n *node) string {
 }
 
 func standingIn(v *fsm.View) string {
-	switch provisional, established := v.Routes.ProvisionalAt != 0, v.Routes.Established(); {
+	switch provisional, established := v.Routes.Provisional, v.Routes.Established(); {
 	case provisional && established:
 		return "both"
 	case provisional:
@@ -38,7 +38,7 @@ func standingIn(v *fsm.View) string {
 	return "no table"
 }
 
-func TestDerivedRoutesAreProvisionalUntilRoutesAreLoaded(t *testing.T) {
+func TestDerivedRoutesAreProvisionalUntilRoutesAreLoadedOrSent(t *testing.T) {
 	meid := meidChange("mme_ar|e:1|g")
 	another := facts(derive.Change{Kind: derive.Subscribe, SubID: 2, Endpoint: "y:1"})
 	for name, test := range map[string]struct {
@@ -57,6 +57,7 @@ func TestDerivedRoutesAreProvisionalUntilRoutesAreLoaded(t *testing.T) {
 		"an empty table in parts": {
 			[]fsm.Op{subscribeXApp, fsm.StageRoutes{Load: 1, Blocks: emptyTable.Blocks}, fsm.CommitRoutes{Load: 1, Parts: 1}}, "established",
 		},
+		"then sent":             {[]fsm.Op{subscribeXApp, fsm.EstablishRoutes{}, another}, "established"},
 		"after an empty table":  {[]fsm.Op{emptyTable, subscribeXApp}, "established"},
 		"a configuration":       {[]fsm.Op{configureRIC}, "established"},
 		"after a configuration": {[]fsm.Op{configureRIC, subscribeXApp}, "established"},
@@ -79,23 +80,6 @@ func TestOnlyRoutesThatAreFirstDerivedAfterAnUpgradeAreProvisional(t *testing.T)
 	unused := nodeAt(fsm.Version12)
 	unused.must(t, upgrade, subscribeXApp)
 	wantEqual(t, "upgraded without routes", standingOf(t, unused), "provisional")
-}
-
-func TestAcknowledgementOfRoutesEstablishesThemPermanently(t *testing.T) {
-	n := nodeAt(fsm.Version13)
-	serial := n.mustAll(t, registerKPI).Serial
-	ack := func(version uint64) fsm.Op {
-		return fsm.AckApps{Acks: []fsm.AppAck{{Name: registerKPI.Name, Serial: serial, Version: version}}}
-	}
-	onlyMEIDs := n.mustAll(t, meidChange("mme_ar|e:1|g")).Version
-	firstRoutes := n.mustAll(t, subscribeXApp).Version
-
-	n.must(t, ack(onlyMEIDs))
-	wantEqual(t, "after the acknowledgement of MEIDs", standingOf(t, n), "provisional")
-	n.must(t, facts(derive.Change{Kind: derive.Subscribe, SubID: 2, Endpoint: "y:1"}), ack(firstRoutes))
-	wantEqual(t, "after the late acknowledgement of routes", standingOf(t, n), "established")
-	n.must(t, registerKPI)
-	wantEqual(t, "after the application's restart", standingOf(t, n), "established")
 }
 
 func TestRestoredRoutesAreProvisionalUnlessEitherStateHadEstablishedOnes(t *testing.T) {
@@ -135,4 +119,52 @@ func TestStateThatIsRestoredAtVersion12HasNoProvisionalRoutes(t *testing.T) {
 	}
 	wantEqual(t, "version", v.Version, fsm.Version12)
 	wantEqual(t, "routes", standingIn(v), "established")
+}
+
+func TestRestoreKeepsTheRunningMembersFilesOfFirstRoutes(t *testing.T) {
+	withFileAt := func(nodes ...string) *node {
+		n := nodeAt(fsm.Version13)
+		for _, id := range nodes {
+			n.must(t, fsm.NoteFile{Name: fsm.FirstRoutesFile, Copy: fsm.FileCopy{Node: id, Sum: "routes-file"}})
+		}
+		return n
+	}
+	source := withFileAt("saved")
+	source.must(t, fsm.NoteFile{Name: "routes-file", Copy: fsm.FileCopy{Node: "saved", Sum: "1"}})
+	backup := source.View()
+
+	for _, n := range []*node{withFileAt("running"), withFileAt()} {
+		before := n.View()
+		n.must(t, fsm.StageRestore{Data: backupOf(t, backup)}, fsm.CommitRestore{Parts: 1})
+		wantEqual(t, "first routes", n.View().File(fsm.FirstRoutesFile), before.File(fsm.FirstRoutesFile))
+		wantEqual(t, "another history", n.View().File("routes-file"), backup.File("routes-file"))
+	}
+
+	stopped, err := backup.Restored(nil, fsm.CommitRestore{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantEqual(t, "in a stopped node, which announces its file at its start", stopped.Files, backup.Files)
+}
+
+func TestViewWithOnlyMEIDsHasNoRoutes(t *testing.T) {
+	meid := meidChange("mme_ar|e:1|g")
+	for name, test := range map[string]struct {
+		ops         []fsm.Op
+		meids, gone int
+		mapOnly     bool
+	}{
+		"no MEID":       {},
+		"an MEID":       {ops: []fsm.Op{meid}, meids: 1, mapOnly: true},
+		"a deleted one": {ops: []fsm.Op{meid, meidChange("mme_del|g")}, gone: 1, mapOnly: true},
+	} {
+		n := provisionalNode()
+		n.must(t, test.ops...)
+		r := n.View().WithOnlyMEIDs().Routes
+
+		wantEqual(t, name+": routes, MEIDs and tombstones",
+			[]int{r.State().Table.Len(), r.State().MEIDs.Len(), r.Gone.Len()}, []int{0, test.meids, test.gone})
+		wantEqual(t, name+": map only", r.MapOnly, test.mapOnly)
+		wantEqual(t, name+": has the version", r.Version == n.View().Routes.Version, test.mapOnly)
+	}
 }

@@ -277,10 +277,7 @@ func (d *draft) continueRoutes(replaced *View) {
 	established := old.Established() || r.Established()
 	r.MapOnly = old.MapOnly && (r.MapOnly || r.Version == 0)
 	r.Version = d.at
-	r.ProvisionalAt = 0
-	if d.Version >= Version13 && r.hasTable() && !established {
-		r.ProvisionalAt = d.at
-	}
+	r.Provisional = d.Version >= Version13 && r.hasTable() && !established
 	if old.LoadedAt != 0 {
 		r.LoadedAt = d.at
 	}
@@ -315,6 +312,9 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	next.FromBackup = cluster.FromBackup
 	next.Restoration = cluster.Restoration
 	next.Departed = cluster.Departed
+	if cluster.Version >= Version13 {
+		next.Files = v.filesWith(cluster.File(FirstRoutesFile)) // it describes the members
+	}
 	next.Distribution.Copy = cluster.Distribution.Copy
 	// Whether another route manager is running now does not depend on when the backup was taken.
 	next.Distribution.Standby, next.Distribution.Switched = cluster.Distribution.Standby, cluster.Distribution.Switched

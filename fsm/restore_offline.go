@@ -22,7 +22,7 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 		Version:    min(max(v.Version, OldestRestored), ProgramVersion), // the release that took the backup can still open it
 		FromBackup: v.backupName(),
 
-		Routes: old.Routes, Apps: old.Apps, Grants: old.Grants,
+		Routes: old.Routes, Apps: old.Apps, Grants: old.Grants, Files: v.Files,
 		Tokens: old.accessTokens(), Restoration: Restoration{Kept: recencyOf(old, v)},
 	}}
 	if o.Access && old.LineageTo(v) == Behind {

@@ -23,9 +23,9 @@ type Routes struct {
 	// MapOnly is true if MEIDs were set but there has never been a route or a loaded table. It is maintained from
 	// cluster version 4.
 	MapOnly bool
-	// ProvisionalAt is the index at which the first routes were derived, or 0 unless they are provisional: the routes are
-	// not yet [Routes.Established]. It needs [Version13], so routes of an earlier version are never provisional.
-	ProvisionalAt uint64
+	// Provisional is true from the first derived route until the routes are [Routes.Established]. It needs [Version13], so
+	// routes of an earlier version are never provisional.
+	Provisional bool
 
 	union routing.State
 	loads []load // uncommitted loads, longest idle first
@@ -35,9 +35,20 @@ type Routes struct {
 func (r Routes) State() routing.State { return r.union }
 
 // Established reports whether applications may rely on the cluster's routes instead of their seed files. That is so once
-// a table, a route or an rtmgr configuration was loaded, or an application has acknowledged derived routes.
+// a table, a route or an rtmgr configuration was loaded, or derived routes were sent to an application.
 func (r Routes) Established() bool {
-	return r.hasTable() && r.ProvisionalAt == 0 || !r.Facts.Config().Empty()
+	return r.hasTable() && !r.Provisional || !r.Facts.Config().Empty()
+}
+
+// WithOnlyMEIDs returns a view whose effective routes are as if there had never been a route or a loaded table.
+func (v *View) WithOnlyMEIDs() *View {
+	next := *v
+	next.Routes = Routes{Facts: v.Routes.Facts, Gone: v.Routes.Gone, union: routing.State{MEIDs: v.Routes.union.MEIDs}}
+	if next.Routes.union.MEIDs.Len()+next.Routes.Gone.Len() > 0 {
+		next.Routes.Version = v.Routes.Version
+		next.Routes.MapOnly = true
+	}
+	return &next
 }
 
 // hasTable reports whether there has been a route or a loaded table.
@@ -82,12 +93,23 @@ func (o ChangeRoutes) apply(d *draft) (Result, error) {
 	return r, nil
 }
 
+// EstablishRoutes records that a node has sent provisional routes to an application.
+type EstablishRoutes struct{}
+
+// Kind implements [Op].
+func (EstablishRoutes) Kind() Kind { return KindEstablishRoutes }
+
+func (EstablishRoutes) apply(d *draft) (Result, error) {
+	d.Routes.Provisional = false
+	return Result{}, nil
+}
+
 // setLoaded installs new loaded routes and their union with the derived ones, and updates the tombstones of the touched
 // MEIDs. The first full table counts as a change even if it is empty, so that a seed file cannot overwrite it later.
 func (d *draft) setLoaded(next, union routing.State, touched []string, c routing.Changes, table bool) {
 	r := &d.Routes
 	if table || next.Table.Len() > 0 {
-		r.ProvisionalAt = 0
+		r.Provisional = false
 	}
 	if c.Empty() && (r.LoadedAt != 0 && !r.MapOnly || !table) {
 		return

@@ -70,6 +70,7 @@ const (
 	KindVacateApps
 	KindRenewToken
 	KindRetireSecrets
+	KindEstablishRoutes
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -140,6 +141,8 @@ var commands = [...]spec{
 		content: true, text: "RMR listeners: %s", subject: of(ChangeListeners.subject)},
 	KindUpdateApps: {name: "apps", decode: read[UpdateApps], since: Version4, origin: OriginNode},
 	KindNoteFile:   {name: "file", decode: read[NoteFile], since: Version4, origin: OriginNode},
+
+	KindEstablishRoutes: {name: "routes_established", decode: read[EstablishRoutes], since: Version13, origin: OriginNode},
 
 	KindStageRestore: {name: "restore_part", decode: read[StageRestore], since: Version3, origin: OriginPart, alone: true,
 		needs: of(func(o StageRestore) uint32 { return versionIf(o.Replace, Version7) })},

@@ -193,6 +193,8 @@ func (d *driver) perform(a action) {
 		m.acks.add(name, a.serial, a.version)
 	case withdrawAck:
 		m.acks.withdraw(name, a.serial)
+	case establishRoutes:
+		m.provisionalSent.Notify()
 	case forgetApp:
 		m.spawn(func() { m.forget(name, a.op, a.presentSince) })
 	case vacateApp:

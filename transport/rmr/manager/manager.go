@@ -59,6 +59,8 @@ type Manager struct {
 	leaseWake   wake.Signal // wakes keepLease
 	trackerWake wake.Signal // wakes watchLeases
 
+	provisionalSent wake.Signal // wakes commitEstablished
+
 	addresses   atomic.Pointer[addressBook]
 	leftPending []string // registration files left by an earlier process
 	turns       turnstile
@@ -91,7 +93,7 @@ func New(cfg Config) *Manager {
 		turns:   make(turnstile, sessionsPerTurn),
 		storing: make(chan struct{}, 1), standby: standbyState{asking: make(chan struct{}, 1)},
 		leaseWake: wake.NewSignal(), trackerWake: wake.NewSignal(), acks: ackQueue{added: wake.NewSignal()},
-		ended: endedQueue{added: wake.NewSignal()},
+		ended: endedQueue{added: wake.NewSignal()}, provisionalSent: wake.NewSignal(),
 	}
 	m.addresses.Store(&addressBook{})
 	m.standby.entering.Store(cfg.Standby)
@@ -117,7 +119,7 @@ func (m *Manager) Run(ctx context.Context) {
 	defer context.AfterFunc(m.ctx, cancel)()
 	var running sync.WaitGroup
 	tasks := []func(context.Context){
-		m.follow, m.keepLease, m.watchLeases, m.commitAcks, m.commitEnded, m.resumePending, m.enterStandby,
+		m.follow, m.keepLease, m.watchLeases, m.commitAcks, m.commitEnded, m.commitEstablished, m.resumePending, m.enterStandby,
 	}
 	for _, work := range tasks {
 		running.Add(1)

@@ -142,6 +142,7 @@ type (
 	cancelRegistration struct{}
 	commitAck          struct{ serial, version uint64 }
 	withdrawAck        struct{ serial uint64 }
+	establishRoutes    struct{}
 	forgetApp          struct {
 		op           fsm.ForgetApps
 		presentSince time.Time

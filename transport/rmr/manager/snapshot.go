@@ -20,7 +20,7 @@ type snapshot struct {
 	senders    *senders
 	peer       string // the peer address of this node, for table ids
 	cluster    string // the clusterTag, for table ids
-	mapOnly    bool   // no routes were ever loaded, so apps keep their seed tables
+	mapOnly    bool   // no routes were ever loaded, or they are held back, so apps keep their seed tables
 }
 
 // newSnapshot returns the snapshot for v. It returns old if nothing changed, and nil if there is no table yet.
@@ -42,7 +42,7 @@ func newSnapshot(old *snapshot, v *fsm.View, node string) *snapshot {
 	}
 	snap.senders = old.senders.update(snap.state.Table, v.Apps)
 	if snap.version == old.version && snap.state == old.state && snap.peer == old.peer && snap.cluster == old.cluster &&
-		snap.rewriter == old.rewriter && snap.senders == old.senders {
+		snap.rewriter == old.rewriter && snap.senders == old.senders && snap.mapOnly == old.mapOnly {
 		return old
 	}
 	return snap
@@ -60,10 +60,11 @@ func (m *Manager) refreshSnapshot() (*fsm.View, *snapshot) {
 	m.refreshing.Lock()
 	defer m.refreshing.Unlock()
 	v := m.cfg.Cluster.View()
-	var snap *snapshot
-	if m.cfg.AwaitedFile(v) == "" {
-		snap = newSnapshot(m.snapshot.Load(), v, m.node)
+	served := v
+	if m.cfg.AwaitedFile(v) != "" {
+		served = v.WithOnlyMEIDs()
 	}
+	snap := newSnapshot(m.snapshot.Load(), served, m.node)
 	m.snapshot.Store(snap)
 	return v, snap
 }

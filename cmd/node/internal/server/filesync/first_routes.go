@@ -14,10 +14,6 @@ const (
 	SeedFlag     = "seed-routes"
 )
 
-// firstRoutesFile names a history in which each node's copy has that node's [FirstRoutes.Flag] in place of a checksum. Any
-// node may serve an application, so those without a file must know of it too.
-const firstRoutesFile = "first-routes"
-
 // FirstRoutes tracks whether the cluster still waits for a file with its first routes. Until then it has only provisional
 // routes, such as those of subscriptions. As a table, they would erase the routes of the applications' seed files.
 type FirstRoutes struct {
@@ -25,39 +21,34 @@ type FirstRoutes struct {
 	Cluster Cluster
 }
 
-// Run tells the other nodes that this node has such a file, or no longer has one. It returns once it has told them the
-// latter, or ctx is done.
+// Run tells the other nodes that this node has such a file, or no longer has one. It returns once that is committed, or ctx
+// is done.
 func (f *FirstRoutes) Run(ctx context.Context) { poll(ctx, f.step) }
 
-// step brings this node's entry up to date, and reports whether it is final.
+// step brings this node's entry in [fsm.FirstRoutesFile] up to date, and reports whether it has.
 func (f *FirstRoutes) step(ctx context.Context) (done bool) {
-	v := f.Cluster.View()
-	if own, _ := v.File(firstRoutesFile).Copy(f.Cluster.ID()); own.Sum == f.Flag && mayBeAwaited(v, f.Flag) {
-		return false // a restore can still replace the entry
-	}
-
 	v, err := f.Cluster.Read(ctx)
 	if err != nil {
 		return false
 	}
+
 	now := fsm.FileCopy{Node: f.Cluster.ID()}
 	if mayBeAwaited(v, f.Flag) {
 		now.Sum = f.Flag
 	}
-	err = record(ctx, f.Cluster, v.File(firstRoutesFile), now, false)
-	return err == nil && now.Sum == ""
+	return record(ctx, f.Cluster, v.File(fsm.FirstRoutesFile), now, false) == nil
 }
 
 // Awaited describes the file for which the cluster holds back its routes, or returns "" if there is none.
 func (f *FirstRoutes) Awaited(v *fsm.View) string {
-	if v.Routes.ProvisionalAt == 0 {
+	if !v.Routes.Provisional {
 		return ""
 	}
 	if mayBeAwaited(v, f.Flag) {
 		return "--" + f.Flag
 	}
 
-	for _, c := range v.File(firstRoutesFile).Copies {
+	for _, c := range v.File(fsm.FirstRoutesFile).Copies {
 		if _, isMember := v.Member(c.Node); isMember && c.Node != f.Cluster.ID() && mayBeAwaited(v, c.Sum) {
 			return fmt.Sprintf("--%s of node %s", c.Sum, c.Node)
 		}

@@ -1,8 +1,6 @@
 package filesync
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"testing"
 
@@ -114,27 +112,14 @@ func TestFileIsNotAwaitedOnceItsNodeHasDroppedTheFlagOrIsNoMember(t *testing.T) 
 	wantAwaited(t, other, "")
 }
 
-// register starts an application, or restarts it. If acks is set, it acknowledges the current table.
-func register(t *testing.T, s *fakecluster.Cluster, acks bool) {
-	t.Helper()
-	commit(t, s, fsm.RegisterApp{Name: "app:4560", Node: "n1"})
-	if acks {
-		app, _ := s.View().App("app:4560")
-		commit(t, s, fsm.AckApps{Acks: []fsm.AppAck{{Name: app.Name, Serial: app.Serial, Version: s.View().TableVersion()}}})
-	}
-}
-
 func TestClusterThatHasServedRoutesNeverBeginsToWait(t *testing.T) {
 	for _, flag := range []string{RoutesFlag, PlatformFlag, SeedFlag} {
 		s := newSubscribedState(t)
-		register(t, s, true)
-		register(t, s, false)
+		commit(t, s, fsm.EstablishRoutes{})
 
 		late, other := &FirstRoutes{Flag: flag, Cluster: member{s, "n1"}}, &FirstRoutes{Cluster: member{s, "n2"}}
 		wantAwaited(t, late, "")
-		if !late.step(t.Context()) {
-			t.Errorf("--%s is still watched", flag)
-		}
+		late.step(t.Context())
 		wantAwaited(t, other, "")
 	}
 }
@@ -155,9 +140,7 @@ func TestEmptyTableEndsTheWaitPermanently(t *testing.T) {
 	for _, loads := range [][]fsm.Op{{empty}, {loadOf(tableTo("a")), empty}} {
 		s := newSubscribedState(t)
 		own, other := &FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}, &FirstRoutes{Cluster: member{s, "n2"}}
-		if own.step(t.Context()) {
-			t.Fatal("the watch has ended during the wait")
-		}
+		own.step(t.Context())
 		wantAwaited(t, other, "--routes-file of node n1")
 
 		for _, op := range loads {
@@ -165,56 +148,13 @@ func TestEmptyTableEndsTheWaitPermanently(t *testing.T) {
 		}
 		wantAwaited(t, own, "")
 		wantAwaited(t, other, "")
-		if !own.step(t.Context()) {
-			t.Error("the file is still watched")
-		}
 	}
 }
 
-func TestWaitIsAnnouncedAgainAfterARestore(t *testing.T) {
-	s := newSubscribedState(t)
-	var backup bytes.Buffer
-	if err := s.View().WriteBackup(&backup); err != nil {
-		t.Fatal(err)
-	}
-	own := &FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}
-	own.step(t.Context())
-
-	commit(t, s, fsm.StageRestore{Data: backup.Bytes(), Replace: true})
-	commit(t, s, fsm.CommitRestore{Parts: 1, Replace: true})
-	own.step(t.Context())
-	wantAwaited(t, &FirstRoutes{Cluster: member{s, "n2"}}, "--routes-file of node n1")
-}
-
-// countedReads counts a node's linearizable reads.
-type countedReads struct {
-	member
-	reads int
-}
-
-func (c *countedReads) Read(ctx context.Context) (*fsm.View, error) {
-	c.reads++
-	return c.member.Read(ctx)
-}
-
-func TestWaitingNodeNeedsTheLeaderOnlyForItsAnnouncement(t *testing.T) {
-	node := &countedReads{member: member{newSubscribedState(t), "n1"}}
-	f := &FirstRoutes{Flag: RoutesFlag, Cluster: node}
-	for range 3 {
-		if f.step(t.Context()) {
-			t.Fatal("the watch has ended during the wait")
-		}
-	}
-	if proposals := len(node.Proposals()); node.reads != 1 || proposals != 1 {
-		t.Errorf("%d reads and %d proposals, want one of each", node.reads, proposals)
-	}
-}
-
-func TestApplicationWithOnlyMEIDsKeepsItsSeedTable(t *testing.T) {
+func TestClusterWithOnlyMEIDsWaitsFromItsFirstDerivedRoute(t *testing.T) {
 	s := newState(t)
 	commit(t, s, fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 1, Supports: fsm.ProgramVersion}})
 	commit(t, s, loadOf("meid_map|start\nmme_ar|a:1|gnb\nmeid_map|end|1\n"))
-	register(t, s, true)
 	f := &FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}
 	f.step(t.Context())
 	wantAwaited(t, f, "") // a map alone erases no route
