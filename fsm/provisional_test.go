@@ -45,15 +45,16 @@ func TestDerivedRoutesAreProvisionalUntilRoutesAreLoadedOrSent(t *testing.T) {
 		ops  []fsm.Op
 		want string
 	}{
-		"nothing":                    {nil, "no table"},
-		"MEIDs":                      {[]fsm.Op{meid}, "no table"},
-		"inventory without routes":   {[]fsm.Op{facts(derive.Change{Kind: derive.PutE2T, E2T: "e:1"})}, "no table"},
-		"subscriptions":              {[]fsm.Op{subscribeXApp, another}, "provisional"},
-		"MEIDs, then a subscription": {[]fsm.Op{meid, subscribeXApp}, "provisional"},
-		"then MEIDs":                 {[]fsm.Op{subscribeXApp, meid}, "provisional"},
-		"then a route":               {[]fsm.Op{subscribeXApp, routeTo("a:1"), another}, "established"},
-		"then an empty table":        {[]fsm.Op{subscribeXApp, emptyTable}, "established"},
-		"MEIDs and an empty table":   {[]fsm.Op{subscribeXApp, meid, emptyTable}, "established"},
+		"nothing":                     {nil, "no table"},
+		"MEIDs":                       {[]fsm.Op{meid}, "no table"},
+		"inventory without routes":    {[]fsm.Op{facts(derive.Change{Kind: derive.PutE2T, E2T: "e:1"})}, "no table"},
+		"MEIDs and such an inventory": {[]fsm.Op{meid, facts(derive.Change{Kind: derive.PutE2T, E2T: "e:1"})}, "no table"},
+		"subscriptions":               {[]fsm.Op{subscribeXApp, another}, "provisional"},
+		"MEIDs, then a subscription":  {[]fsm.Op{meid, subscribeXApp}, "provisional"},
+		"then MEIDs":                  {[]fsm.Op{subscribeXApp, meid}, "provisional"},
+		"then a route":                {[]fsm.Op{subscribeXApp, routeTo("a:1"), another}, "established"},
+		"then an empty table":         {[]fsm.Op{subscribeXApp, emptyTable}, "established"},
+		"MEIDs and an empty table":    {[]fsm.Op{subscribeXApp, meid, emptyTable}, "established"},
 		"an empty table in parts": {
 			[]fsm.Op{subscribeXApp, fsm.StageRoutes{Load: 1, Blocks: emptyTable.Blocks}, fsm.CommitRoutes{Load: 1, Parts: 1}}, "established",
 		},
@@ -121,25 +122,34 @@ func TestStateThatIsRestoredAtVersion12HasNoProvisionalRoutes(t *testing.T) {
 	wantEqual(t, "routes", standingIn(v), "established")
 }
 
+func firstRoutesAt(node string) fsm.Op {
+	return fsm.NoteFile{Name: fsm.FirstRoutesFile, Copy: fsm.FileCopy{Node: node, Sum: "routes-file"}}
+}
+
 func TestRestoreKeepsTheRunningMembersFilesOfFirstRoutes(t *testing.T) {
-	withFileAt := func(nodes ...string) *node {
-		n := nodeAt(fsm.Version13)
-		for _, id := range nodes {
-			n.must(t, fsm.NoteFile{Name: fsm.FirstRoutesFile, Copy: fsm.FileCopy{Node: id, Sum: "routes-file"}})
-		}
-		return n
-	}
-	source := withFileAt("saved")
+	source := nodeAt(fsm.Version12)
+	source.must(t, firstRoutesAt("saved"))
 	source.must(t, fsm.NoteFile{Name: "routes-file", Copy: fsm.FileCopy{Node: "saved", Sum: "1"}})
 	backup := source.View()
+	restore := []fsm.Op{fsm.StageRestore{Data: backupOf(t, backup)}, fsm.CommitRestore{Parts: 1}}
 
-	for _, n := range []*node{withFileAt("running"), withFileAt()} {
+	for _, announced := range [][]fsm.Op{{firstRoutesAt("running")}, nil} {
+		n := nodeAt(fsm.Version13)
+		n.must(t, announced...)
 		before := n.View()
-		n.must(t, fsm.StageRestore{Data: backupOf(t, backup)}, fsm.CommitRestore{Parts: 1})
+		n.must(t, restore...)
 		wantEqual(t, "first routes", n.View().File(fsm.FirstRoutesFile), before.File(fsm.FirstRoutesFile))
 		wantEqual(t, "another history", n.View().File("routes-file"), backup.File("routes-file"))
 	}
 
+	mixed := nodeAt(fsm.Version12)
+	mixed.must(t, firstRoutesAt("running"))
+	mixed.must(t, restore...)
+	wantEqual(t, "at version 12, as on the nodes of that release", mixed.View().Files, backup.Files)
+
+	n := nodeAt(fsm.Version13)
+	n.must(t, firstRoutesAt("saved"))
+	backup = n.View()
 	stopped, err := backup.Restored(nil, fsm.CommitRestore{})
 	if err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ func TestAppKeepsItsSeedFileWhileAFileWithRoutesIsAwaited(t *testing.T) {
 			}
 		})
 		isReported := func() bool {
-			return strings.Contains(strings.Join(m.Findings().Problems(), "\n"), "until --routes-file is loaded")
+			return strings.Contains(strings.Join(m.Findings().Problems(), "\n"), "get no table")
 		}
 		e2t := startServed(t, m.address, onHost(t, "e2term", "10.0.0.1"), seeded)
 		g.load(t, "updatert|start", "mme_ar|o:1|m1")
@@ -40,7 +40,7 @@ func TestAppKeepsItsSeedFileWhileAFileWithRoutesIsAwaited(t *testing.T) {
 		wait(t, e2t, "has the new owner", func(a *rmrapp.App) bool { return a.MEIDs()["m1"] == "o:2" })
 		time.Sleep(time.Minute)
 		wantRoute(t, e2t, "seed:1")
-		if !isReported() {
+		if !strings.Contains(strings.Join(m.Findings().Problems(), "\n"), "until --routes-file is loaded") {
 			t.Errorf("findings %v, want the awaited file", m.Findings())
 		}
 
@@ -105,4 +105,33 @@ func TestSendingProvisionalRoutesEstablishesThemWithoutAnAcknowledgement(t *test
 		g.setQuorum(true)
 		eventually(t, "the routes are established", func() bool { return g.View().Routes.Established() })
 	})
+}
+
+func TestManagerStopsWhileSentRoutesCannotBeCommitted(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		m := serve(t, g)
+		g.must(t, inventory(derive.Change{Kind: derive.Subscribe, SubID: 1, Endpoint: "x:1"}))
+		g.setQuorum(false)
+		if a := startServed(t, m.address); a.Lookup(12050, 1, "") == nil {
+			t.Error("the app has no table without a quorum")
+		}
+
+		ctx := testContext(t)
+		m.Shutdown(ctx)
+		if ctx.Err() != nil {
+			t.Error("the shutdown waited for a quorum")
+		}
+	})
+}
+
+func TestSnapshotOfAnEmptyTableDiffersFromOneOfOnlyMEIDs(t *testing.T) {
+	g := newFakeNode(t)
+	g.load(t, "updatert|start", "mme_ar|o:1|m1")
+	withTable := *g.View()
+	withTable.Routes.MapOnly = false
+
+	if newSnapshot(newSnapshot(nil, g.View(), "n1"), &withTable, "n1").mapOnly {
+		t.Error("the earlier snapshot was kept")
+	}
 }
