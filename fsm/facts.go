@@ -39,9 +39,9 @@ func (o ChangeFacts) apply(d *draft) (Result, error) {
 	d.setFacts(next, changes)
 	switch {
 	case !next.Config().Empty():
-		d.Routes.Provisional = false
+		d.Routes.ProvisionalAt = 0
 	case d.Version >= Version13 && !before.hasTable() && d.Routes.hasTable():
-		d.Routes.Provisional = true
+		d.Routes.ProvisionalAt = d.at
 	}
 	if !slices.Equal(before.Facts.Programs(), next.Programs()) {
 		d.syncDialed()

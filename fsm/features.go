@@ -113,7 +113,7 @@ const (
 	//   - [Policy.Latest] and [View.LatestPeriods], and the streams on which nodes copy such values
 	//   - [View.AccessSource]
 	//   - [Command.Scope]
-	//   - [Routes.Provisional] and [EstablishRoutes], and a restore that keeps the cluster's [FirstRoutesFile]
+	//   - [Routes.ProvisionalAt] and [EstablishRoutes], and a restore that keeps the cluster's [FirstRoutesFile]
 	//   - Slice definitions whose names and choices no longer count towards [MaxSliceBytes]
 	//   - Slice with macro parameters, arithmetic in #if or an unscoped enumerator as a number; the node that receives a load checks this
 	Version13 = 13

@@ -27,7 +27,7 @@ func standingOf(t *testing.T, n *node) string {
 }
 
 func standingIn(v *fsm.View) string {
-	switch provisional, established := v.Routes.Provisional, v.Routes.Established(); {
+	switch provisional, established := v.Routes.Provisional(), v.Routes.Established(); {
 	case provisional && established:
 		return "both"
 	case provisional:
@@ -168,13 +168,27 @@ func TestViewWithOnlyMEIDsHasNoRoutes(t *testing.T) {
 		"an MEID":       {ops: []fsm.Op{meid}, meids: 1, mapOnly: true},
 		"a deleted one": {ops: []fsm.Op{meid, meidChange("mme_del|g")}, gone: 1, mapOnly: true},
 	} {
-		n := provisionalNode()
+		n := nodeAt(fsm.Version13)
+		n.must(t, fsm.SetRelay{On: true})
+		before := n.View().TableVersion()
+		n.must(t, subscribeXApp, fsm.SetRelay{})
 		n.must(t, test.ops...)
-		r := n.View().WithOnlyMEIDs().Routes
+		v := n.View().WithOnlyMEIDs()
+		r := v.Routes
 
 		wantEqual(t, name+": routes, MEIDs and tombstones",
 			[]int{r.State().Table.Len(), r.State().MEIDs.Len(), r.Gone.Len()}, []int{0, test.meids, test.gone})
 		wantEqual(t, name+": map only", r.MapOnly, test.mapOnly)
-		wantEqual(t, name+": has the version", r.Version == n.View().Routes.Version, test.mapOnly)
+		wantEqual(t, name+": has the version before the routes", v.TableVersion() == before, test.mapOnly)
+	}
+}
+
+func TestEmptyTableThatEstablishesRoutesIsAChange(t *testing.T) {
+	n := provisionalNode()
+	before := n.mustAll(t, meidChange("mme_ar|e:1|g")).Version
+	first := n.mustAll(t, emptyTable).Version
+	second := n.mustAll(t, emptyTable).Version
+	if first <= before || second != first {
+		t.Errorf("versions %d, %d and %d, want only the first table to raise it", before, first, second)
 	}
 }

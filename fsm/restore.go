@@ -277,7 +277,10 @@ func (d *draft) continueRoutes(replaced *View) {
 	established := old.Established() || r.Established()
 	r.MapOnly = old.MapOnly && (r.MapOnly || r.Version == 0)
 	r.Version = d.at
-	r.Provisional = d.Version >= Version13 && r.hasTable() && !established
+	r.ProvisionalAt = 0
+	if d.Version >= Version13 && r.hasTable() && !established {
+		r.ProvisionalAt = d.at
+	}
 	if old.LoadedAt != 0 {
 		r.LoadedAt = d.at
 	}

@@ -23,9 +23,8 @@ type Routes struct {
 	// MapOnly is true if MEIDs were set but there has never been a route or a loaded table. It is maintained from
 	// cluster version 4.
 	MapOnly bool
-	// Provisional is true from the first derived route until the routes are [Routes.Established]. It needs [Version13], so
-	// routes of an earlier version are never provisional.
-	Provisional bool
+	// ProvisionalAt is the index at which the routes became [Routes.Provisional], or 0 if they are not. It needs [Version13].
+	ProvisionalAt uint64
 
 	union routing.State
 	loads []load // uncommitted loads, longest idle first
@@ -34,18 +33,24 @@ type Routes struct {
 // State returns the effective routes: the union of the loaded and derived routes, in which derived ones take precedence.
 func (r Routes) State() routing.State { return r.union }
 
+// Provisional reports whether routes have been derived, but are not yet [Routes.Established]. Those of a cluster version
+// before 13 never are provisional.
+func (r Routes) Provisional() bool { return r.ProvisionalAt != 0 }
+
 // Established reports whether applications may rely on the cluster's routes instead of their seed files. That is so once
 // a table, a route or an rtmgr configuration was loaded, or derived routes were sent to an application.
 func (r Routes) Established() bool {
-	return r.hasTable() && !r.Provisional || !r.Facts.Config().Empty()
+	return r.hasTable() && !r.Provisional() || !r.Facts.Config().Empty()
 }
 
-// WithOnlyMEIDs returns a view whose effective routes are as if there had never been a route or a loaded table.
+// WithOnlyMEIDs returns the view without its provisional routes. Its table version is the one before them, so that an
+// acknowledgement of the MEIDs does not count for the routes.
 func (v *View) WithOnlyMEIDs() *View {
 	next := *v
 	next.Routes = Routes{Facts: v.Routes.Facts, Gone: v.Routes.Gone, union: routing.State{MEIDs: v.Routes.union.MEIDs}}
+	next.Distribution.Version = 0
 	if next.Routes.union.MEIDs.Len()+next.Routes.Gone.Len() > 0 {
-		next.Routes.Version = v.Routes.Version
+		next.Routes.Version = v.Routes.ProvisionalAt - 1
 		next.Routes.MapOnly = true
 	}
 	return &next
@@ -100,7 +105,7 @@ type EstablishRoutes struct{}
 func (EstablishRoutes) Kind() Kind { return KindEstablishRoutes }
 
 func (EstablishRoutes) apply(d *draft) (Result, error) {
-	d.Routes.Provisional = false
+	d.Routes.ProvisionalAt = 0
 	return Result{}, nil
 }
 
@@ -108,11 +113,12 @@ func (EstablishRoutes) apply(d *draft) (Result, error) {
 // MEIDs. The first full table counts as a change even if it is empty, so that a seed file cannot overwrite it later.
 func (d *draft) setLoaded(next, union routing.State, touched []string, c routing.Changes, table bool) {
 	r := &d.Routes
-	if table || next.Table.Len() > 0 {
-		r.Provisional = false
-	}
-	if c.Empty() && (r.LoadedAt != 0 && !r.MapOnly || !table) {
+	firstTable := table && (r.LoadedAt == 0 || r.MapOnly || r.Provisional())
+	if c.Empty() && !firstTable {
 		return
+	}
+	if table || next.Table.Len() > 0 {
+		r.ProvisionalAt = 0
 	}
 	r.Loaded, r.LoadedAt, r.loads = next, d.at, nil
 	d.touch(&d.loaded, c)

@@ -17,8 +17,8 @@ type routesHeader struct {
 	Loads    int     `codec:"nl,omitempty"`
 	MapOnly  bool    `codec:"mo,omitempty"`
 
-	FirstPruned uint64 `codec:"fp,omitempty"`
-	Provisional bool   `codec:"pr,omitempty"`
+	FirstPruned   uint64 `codec:"fp,omitempty"`
+	ProvisionalAt uint64 `codec:"pa,omitempty"`
 }
 
 // tablesHeader counts the records that follow it: route entries sorted by key, sorted owners, MEIDs, and tombstones.
@@ -52,7 +52,7 @@ func headerOf(r Routes) *routesHeader {
 		return nil
 	}
 	h := &routesHeader{
-		Version: r.Version, Loads: len(r.loads), MapOnly: r.MapOnly, FirstPruned: r.FirstPruned, Provisional: r.Provisional,
+		Version: r.Version, Loads: len(r.loads), MapOnly: r.MapOnly, FirstPruned: r.FirstPruned, ProvisionalAt: r.ProvisionalAt,
 	}
 	if r.LoadedAt != r.Version {
 		h.LoadedAt = &r.LoadedAt
@@ -106,7 +106,7 @@ func decodeRoutes(dec *codec.Decoder, head *routesHeader, facts *derive.Facts) (
 	}
 	r := Routes{Version: head.Version, LoadedAt: head.Version, Facts: facts, MapOnly: head.MapOnly}
 	r.FirstPruned = head.FirstPruned
-	r.Provisional = head.Provisional
+	r.ProvisionalAt = head.ProvisionalAt
 	if head.LoadedAt != nil {
 		r.LoadedAt = *head.LoadedAt
 	}

@@ -107,16 +107,16 @@ var stateFields = map[string]string{
 	"AccessIndexes.Withdrawn": "snapshot",
 
 	// Routes. Loaded and Facts are in the digest through their union.
-	"Routes.Facts":       "snapshot restore",
-	"Routes.FirstPruned": "snapshot restore",
-	"Routes.Gone":        "snapshot digest restore revert",
-	"Routes.Loaded":      "snapshot restore revert export",
-	"Routes.LoadedAt":    "snapshot restore",
-	"Routes.MapOnly":     "snapshot restore",
-	"Routes.Provisional": "snapshot restore",
-	"Routes.Version":     "snapshot restore",
-	"Routes.loads":       "snapshot",
-	"Routes.union":       "snapshot digest restore",
+	"Routes.Facts":         "snapshot restore",
+	"Routes.FirstPruned":   "snapshot restore",
+	"Routes.Gone":          "snapshot digest restore revert",
+	"Routes.Loaded":        "snapshot restore revert export",
+	"Routes.LoadedAt":      "snapshot restore",
+	"Routes.MapOnly":       "snapshot restore",
+	"Routes.ProvisionalAt": "snapshot restore",
+	"Routes.Version":       "snapshot restore",
+	"Routes.loads":         "snapshot",
+	"Routes.union":         "snapshot digest restore",
 
 	// Route distribution. Standby comes only with the backup of a copy, which this state is.
 	"App.Acked":             "snapshot digest restore",
@@ -370,7 +370,7 @@ func setBookkeeping(v *fsm.View) {
 	v.Restoration = fsm.Restoration{Kept: fsm.Recency{Narrowed: 1, Index: 2, Related: true, Changed: 1}, Key: "k", Settled: true, AwaitsPeers: true}
 	v.Routes.FirstPruned = 1
 	v.Routes.MapOnly = true
-	v.Routes.Provisional = true
+	v.Routes.ProvisionalAt = 1
 	v.Distribution.Copy = true
 	v.Apps[0].Before = "n2"
 	v.Apps[0].Acked = 1

@@ -42,8 +42,9 @@ type Config struct {
 	Member func() bool
 	// AwaitStart waits until this node accepts RMR messages, and reports false if its start is aborted; nil means at once.
 	AwaitStart func(ctx context.Context) bool
-	// AwaitedFile describes a file for which the cluster holds back its provisional routes, or returns "". Only MEIDs are
-	// sent meanwhile, because a table would replace the apps' seed tables with a part of the routes. It may be nil.
+	// AwaitedFile describes a file for which the cluster holds back its provisional routes, or returns "", as it must if
+	// they are not provisional. Only MEIDs are sent meanwhile, because a table would replace the apps' seed tables with a part
+	// of the routes. It may be nil.
 	AwaitedFile func(*fsm.View) string
 	// Presence discards what this node observed before a cut or a pause. It may be nil.
 	Presence *presence.Watch

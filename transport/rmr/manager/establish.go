@@ -12,7 +12,7 @@ import (
 // table, and depends on further tables, so no node may hold them back for [Config.AwaitedFile] again.
 func (m *Manager) commitEstablished(ctx context.Context) {
 	for wake.On(ctx, m.provisionalSent) {
-		for m.cfg.Cluster.View().Routes.Provisional {
+		for m.cfg.Cluster.View().Routes.Provisional() {
 			if _, err := m.propose(ctx, 5*time.Second, fsm.EstablishRoutes{}, origin); err != nil {
 				m.log.Debug("first routes not committed as sent, trying again", "error", err)
 			}

@@ -289,7 +289,7 @@ func (s *session) onWriteResult(in *inputs, r writeResult) {
 			s.conn.deltas = deltaTrial{id: p.id, sentAt: in.now}
 		}
 		s.status.sent, s.status.sentAt = p.snapshot.version, in.now
-		if in.view.Routes.Provisional && !p.snapshot.mapOnly {
+		if in.view.Routes.Provisional() && !p.snapshot.mapOnly {
 			s.emit(establishRoutes{})
 		}
 		s.emit(setTimer{in.now.Add(min(p.timeout, readTime, s.deltaTimeout(in), p.untilLeaseCheck(in), s.untilReceipt(in)))})

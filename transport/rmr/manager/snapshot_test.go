@@ -17,7 +17,7 @@ func TestAppKeepsItsSeedFileWhileAFileWithRoutesIsAwaited(t *testing.T) {
 		g := newFakeNode(t)
 		m := serve(t, g, func(c *Config) {
 			c.AwaitedFile = func(v *fsm.View) string {
-				if v.Routes.Provisional {
+				if v.Routes.Provisional() {
 					return "--routes-file"
 				}
 				return ""
@@ -60,7 +60,7 @@ func TestAppGetsTheTableWhenAWaitEndsWithoutAChangeOfTheRoutes(t *testing.T) {
 			var ended atomic.Bool
 			m := serve(t, g, func(c *Config) {
 				c.AwaitedFile = func(v *fsm.View) string {
-					if v.Routes.Provisional && !ended.Load() {
+					if v.Routes.Provisional() && !ended.Load() {
 						return "--routes-file"
 					}
 					return ""
@@ -71,8 +71,8 @@ func TestAppGetsTheTableWhenAWaitEndsWithoutAChangeOfTheRoutes(t *testing.T) {
 			if len(a.MEIDs()) != len(meids) || a.Lookup(12050, 1, "") != nil {
 				t.Errorf("during the wait: MEIDs %v and route %v, want only %v", a.MEIDs(), a.Lookup(12050, 1, ""), meids)
 			}
-			if len(meids) == 0 && m.Apps()[0].VersionAcked != 0 {
-				t.Error("an app that was sent nothing counts as current")
+			if m.Apps()[0].VersionAcked >= g.View().TableVersion() {
+				t.Error("an app without the routes counts as current")
 			}
 
 			ended.Store(true)

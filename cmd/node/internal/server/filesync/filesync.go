@@ -23,6 +23,7 @@ const (
 type Cluster interface {
 	ID() string
 	View() *fsm.View
+	Changed() <-chan struct{}
 	Read(ctx context.Context) (*fsm.View, error)
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 }
@@ -64,13 +65,13 @@ func record(ctx context.Context, cluster Cluster, history fsm.File, now fsm.File
 
 // poll calls step until it returns true or ctx is done.
 func poll(ctx context.Context, step func(context.Context) (done bool)) {
-	for ctx.Err() == nil {
-		limited, cancel := context.WithTimeout(ctx, syncTimeout)
-		done := step(limited)
-		cancel()
-		if done {
-			return
-		}
+	for ctx.Err() == nil && !withTimeout(ctx, step) {
 		wake.After(ctx, pollInterval)
 	}
+}
+
+func withTimeout(ctx context.Context, step func(context.Context) (done bool)) (done bool) {
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	return step(ctx)
 }

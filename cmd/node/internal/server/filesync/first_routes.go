@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 
@@ -23,7 +24,15 @@ type FirstRoutes struct {
 
 // Run tells the other nodes that this node has such a file, or no longer has one. It returns once that is committed, or ctx
 // is done.
-func (f *FirstRoutes) Run(ctx context.Context) { poll(ctx, f.step) }
+func (f *FirstRoutes) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := f.Cluster.Changed()
+		if withTimeout(ctx, f.step) {
+			return
+		}
+		wake.After(ctx, pollInterval, changed) // the others serve as soon as the cluster has formed
+	}
+}
 
 // step brings this node's entry in [fsm.FirstRoutesFile] up to date, and reports whether it has.
 func (f *FirstRoutes) step(ctx context.Context) (done bool) {
@@ -41,7 +50,7 @@ func (f *FirstRoutes) step(ctx context.Context) (done bool) {
 
 // Awaited describes the file for which the cluster holds back its routes, or returns "" if there is none.
 func (f *FirstRoutes) Awaited(v *fsm.View) string {
-	if !v.Routes.Provisional {
+	if !v.Routes.Provisional() {
 		return ""
 	}
 	if mayBeAwaited(v, f.Flag) {

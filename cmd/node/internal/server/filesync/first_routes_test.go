@@ -2,7 +2,9 @@ package filesync
 
 import (
 	"errors"
+	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -184,4 +186,20 @@ func TestWatchEndsOnlyWhenItsLastEntryIsCommitted(t *testing.T) {
 		t.Fatal("a node without a file keeps watching")
 	}
 	wantAwaited(t, &FirstRoutes{Cluster: member{s, "n2"}}, "")
+}
+
+func TestFileIsAnnouncedAsSoonAsTheClusterWorks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSubscribedState(t)
+		s.Fail(errors.New("no cluster yet"))
+		var running sync.WaitGroup
+		running.Go(func() { (&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}).Run(t.Context()) })
+		synctest.Wait()
+
+		s.Fail(nil)
+		commit(t, s, fsm.Barrier{})
+		synctest.Wait()
+		wantAwaited(t, &FirstRoutes{Cluster: member{s, "n2"}}, "--routes-file of node n1")
+		running.Wait()
+	})
 }
