@@ -4,7 +4,6 @@ import (
 	"errors"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -12,6 +11,7 @@ import (
 	"floe/routing"
 	"floe/routing/derive"
 	"floe/scripts/floetest/fakecluster"
+	"floe/scripts/floetest/virtual"
 )
 
 func commit(t *testing.T, s *fakecluster.Cluster, op fsm.Op) {
@@ -189,16 +189,16 @@ func TestWatchEndsOnlyWhenItsLastEntryIsCommitted(t *testing.T) {
 }
 
 func TestFileIsAnnouncedAsSoonAsTheClusterWorks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		s := newSubscribedState(t)
 		s.Fail(errors.New("no cluster yet"))
 		var running sync.WaitGroup
 		running.Go(func() { (&FirstRoutes{Flag: RoutesFlag, Cluster: member{s, "n1"}}).Run(t.Context()) })
-		synctest.Wait()
+		virtual.Wait()
 
 		s.Fail(nil)
 		commit(t, s, fsm.Barrier{})
-		synctest.Wait()
+		virtual.Wait()
 		wantAwaited(t, &FirstRoutes{Cluster: member{s, "n2"}}, "--routes-file of node n1")
 		running.Wait()
 	})
