@@ -418,7 +418,10 @@ func TestMovedReplicaHoldsItsPublishersUntilTheOthersAdmitIt(t *testing.T) {
 		r.awaitOutput(2, "status", "no leader")
 		var publisher sync.WaitGroup
 		defer publisher.Wait()
-		publisher.Go(func() { peers.Publish(t, r.at(2), peers.CPP, "a", "--mode", "twoway", "--count", "10") })
+		publisher.Go(func() {
+			// Its first call is held for the pause and the restarts, which can exceed its default timeout of 10 s.
+			peers.Publish(t, r.at(2), peers.CPP, "a", "--mode", "twoway", "--count", "10", "--timeout", "60000")
+		})
 		time.Sleep(5 * time.Second) // longer than a replica waits for peers that are stopped
 
 		for id := range 2 {

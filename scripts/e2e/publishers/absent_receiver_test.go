@@ -126,8 +126,9 @@ func startFullTopic(t *testing.T, addAbsent func(*fullTopic)) *fullTopic {
 
 // fill publishes until T refuses an event, at a pace that leaves the healthy receivers no backlog.
 func (f *fullTopic) fill() {
-	for i := 0; ; i++ {
-		mark := fmt.Sprintf("<filler %d>", i)
+	accepted := 0
+	for ; ; accepted++ {
+		mark := fmt.Sprintf("<filler %d>", accepted)
 		if told := f.overHTTP(mark + strings.Repeat(".", 50_000)); told() {
 			break
 		}
@@ -138,7 +139,13 @@ func (f *fullTopic) fill() {
 			return nil
 		})
 	}
-	for !f.overHTTP(strings.Repeat(".", 2000))() {
+
+	// An event counts against the spool until its delivery is confirmed, so only a refusal after that lasts.
+	for ; ; accepted++ {
+		harness.WaitMetricEqual(f.t, f.near, float64(accepted), "floe_events_queued")
+		if told := f.overHTTP(strings.Repeat(".", 2000)); told() {
+			return
+		}
 	}
 }
 
