@@ -193,7 +193,8 @@ const (
 func (m *failures) condition(now time.Time, queued, inFlight int) (c condition, cause error) {
 	p := &m.repeats
 	cause = m.last.failure.Err
-	if cause == nil || p.absent {
+	_, kept := errors.AsType[notSetAside](p.failure.Err) // a later refusal has no outcome until its write
+	if cause == nil || p.absent || kept {
 		cause = p.failure.Err
 	}
 	hasLeft := p.absent && now.Sub(p.last) > heldUpAfter

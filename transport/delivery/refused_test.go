@@ -119,6 +119,25 @@ func TestRefusedEventIsRepeatedIfItsFileCannotBeWritten(t *testing.T) {
 	})
 }
 
+func TestStatusKeepsItsRemedyBetweenARefusalAndItsFailedWrite(t *testing.T) {
+	withRecording(t, func(t *testing.T, run *durableRun) {
+		if err := os.MkdirAll(run.budget.failed.Path("a", "s"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		run.store(0, 3)
+		run.serve(60, always)
+
+		r := run.subscriber()
+		for refusals := 0; refusals < 3; time.Sleep(time.Second) {
+			if taken := r.Take(nil, 3, 1<<20); len(taken) > 0 {
+				r.Reject(thrown, taken...)
+				refusals++
+			}
+			run.wantStatus("; repair the receiver or the spool", "")
+		}
+	})
+}
+
 // fillSpareRoom lets the subscriber throw on as many events as the spool holds, and returns those that are set aside.
 func (d *durableRun) fillSpareRoom() []int {
 	d.t.Helper()

@@ -69,6 +69,7 @@ type repeat struct {
 
 	failures                  int
 	cause                     error // of the last failure
+	writeErr                  error // why it could not be set aside, if that was tried
 	firstFailure, lastFailure int64
 	timeouts                  failureCount // since its last other failure
 	others                    failureCount // Naks, errors and crashes
@@ -365,7 +366,7 @@ func (r *repeats) nextToSetAside() (batch []*repeat) {
 func (r *repeats) notStored(p *repeat, err error, now int64) {
 	cause := p.cause
 	r.countFailure(p, ending{kind: endedByNak}, now)
-	p.cause = fmt.Errorf("%w: %w", err, cause)
+	p.cause, p.writeErr = cause, err
 	r.schedule(p, now+int64(p.backoff.Next()))
 }
 
@@ -404,6 +405,9 @@ func (r *repeats) report(now int64) delivery.GroupReport {
 		return report
 	}
 	report.Failures, report.Cause = worst.failures, worst.cause
+	if worst.writeErr != nil {
+		report.Cause = fmt.Errorf("%w: %w", worst.writeErr, worst.cause)
+	}
 	report.FirstFailure, report.LastFailure = time.Duration(now-worst.firstFailure), time.Duration(now-worst.lastFailure)
 	return report
 }

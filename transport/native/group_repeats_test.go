@@ -1,6 +1,7 @@
 package native
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -232,6 +233,21 @@ func TestOneEventIsSetAsidePerRetryWhileAllFail(t *testing.T) {
 	}
 	if diff := cmp.Diff([]int{0, 0, 1, 1, 1, 2, 2, 2, 3}, got); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestReportKeepsAFailedWriteWhileTheEventFailsAgain(t *testing.T) {
+	errFull := errors.New("disk full")
+	for _, kind := range []endingKind{endedByNak, timedOut, terminated} {
+		r := repeatsRun{retry: time.Minute}
+		r.add(&delivery.Event{Cost: 1}, 1, ending{kind: terminated, cause: errTerminated}, r.now, r.retry)
+		r.notStored(r.nextToSetAside()[0], errFull, r.now)
+
+		r.wait(lastBackoff)
+		r.ended(r.wantSent(t, 1)[0], ending{kind: kind, cause: errAnswered}, r.now, r.retry)
+		if cause := r.report(r.now).Cause; !errors.Is(cause, errFull) {
+			t.Errorf("after the ending %v, the cause is %v", kind, cause)
+		}
 	}
 }
 
