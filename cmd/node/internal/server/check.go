@@ -28,13 +28,13 @@ func (c Config) CheckRouteFiles() error {
 	var errs []error
 	log, options := hclog.NewNullLogger(), routing.Options{RefuseReserved: c.RefuseReserved}
 	if c.SeedRoutes != "" {
-		if _, err := (&seed{path: c.SeedRoutes, options: options}).read(); err != nil {
+		if err := (&filesync.Seed{Path: c.SeedRoutes, Limit: RoutesLimit, Options: options}).Check(); err != nil {
 			errs = append(errs, fmt.Errorf("seed-routes %s would not load: %w", c.SeedRoutes, err))
 		}
 	}
 	if c.RoutesFile != "" {
 		if err := (&filesync.Routes{Path: c.RoutesFile, Limit: RoutesLimit, Options: options, Log: log}).Check(); err != nil {
-			errs = append(errs, fmt.Errorf("routes-file %s would not load: %w", c.RoutesFile, withoutPath(err)))
+			errs = append(errs, fmt.Errorf("routes-file %s would not load: %w", c.RoutesFile, err))
 		}
 	}
 	return errors.Join(errs...)

@@ -101,9 +101,7 @@ type Node struct {
 	heldDrops  heldDrops
 	linkGrowth linkGrowth
 	leaders    atomic.Uint64 // number of leader changes seen
-	// seedProblem holds the reason why the seed routes, or a part of them, were not loaded, or nil.
-	seedProblem atomic.Pointer[seedProblem]
-	changes     *prometheus.HistogramVec
+	changes    *prometheus.HistogramVec
 }
 
 // New opens a node's listeners and loads its data. Until [Node.Run], the node responds only to health probes. On error

@@ -72,6 +72,9 @@ func (n *Node) makeRMR() error {
 		Path: n.options.RoutesFile, Limit: RoutesLimit, Cluster: n.audited(), Log: n.log,
 		Options: routing.Options{RefuseReserved: n.options.RefuseReserved},
 	}
+	n.files.seed = &filesync.Seed{
+		Path: n.options.SeedRoutes, Limit: RoutesLimit, Options: n.files.routes.Options, Cluster: n.cluster, Log: n.log,
+	}
 	return nil
 }
 

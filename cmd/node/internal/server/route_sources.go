@@ -17,10 +17,14 @@ func readRtmgr(now *derive.Facts, texts []string) (http.OldManager, error) {
 	return http.OldManager{Changes: found.Changes, Facts: found.Facts, Notes: found.Notes}, err
 }
 
+// RoutesLimit is the maximum size of a route file, in bytes.
+const RoutesLimit = 128 << 20
+
 // routeFiles holds the watchers of the local files that define routes.
 type routeFiles struct {
 	platform *filesync.Platform
 	routes   *filesync.Routes
+	seed     *filesync.Seed
 	first    *filesync.FirstRoutes
 }
 
@@ -44,6 +48,7 @@ func (n *Node) runSources(ctx context.Context) error {
 	defer wg.Wait()
 	wg.Go(func() { n.files.first.Run(ctx) })
 	wg.Go(func() { n.files.routes.Run(ctx) })
+	wg.Go(func() { n.files.seed.Run(ctx) })
 	// Apply the configuration first. Routes derived without it would lack the platform's routes.
 	n.files.platform.Apply(ctx)
 	return n.sources.Run(ctx)

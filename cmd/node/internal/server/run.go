@@ -33,7 +33,6 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	departure := startPart(failed, n.handover.Watch)
 	native := startPart(failed, n.native.Run)
 	leaders := startPart(failed, n.countLeaders)
-	seed := startPart(failed, n.seedRoutes)
 	gate := startPart(failed, n.awaitStop(ctx.Done()))
 	joinToken := startPart(failed, func(ctx context.Context) error {
 		return watchJoinToken(ctx, n.options.JoinTokenDir, n.cluster, n.log)
@@ -123,7 +122,6 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	refills.end()
 	values.end()
 	hub.end()
-	seed.end()
 	leaders.end()
 	certs.end()
 	hook.end()

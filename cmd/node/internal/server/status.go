@@ -43,7 +43,7 @@ func (n *Node) makeStatus() error {
 	s.add("the publishers with the role read", finding.EventsLost, n.denials.problems)
 	s.add("the events of former members", finding.EventsStranded, n.handover.Problems)
 	s.add("an earlier --spool-dir", finding.EventsStranded, n.formerSpools.problems)
-	s.add("--seed-routes", finding.Routes, n.seedProblems)
+	s.add("--seed-routes", finding.Routes, n.files.seed.Problems)
 	s.add("--probe", finding.Routes, func() []string { return unlessEmpty(n.prober.Problem()) })
 	s.add("the RMR relay", finding.Relay, n.relayProblems)
 

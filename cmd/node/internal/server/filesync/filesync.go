@@ -1,17 +1,21 @@
 // Package filesync applies edits of a local file to the cluster. Each node has its own copy of the file, and the copies
 // change at different times, so a replicated history (fsm.File) distinguishes an edit from an outdated copy. Start with
-// isEdit; [Routes] and [Platform] apply it to --routes-file and --nbi-config.
+// isEdit; [Routes] and [Platform] apply it to --routes-file and --nbi-config. [Seed] loads --seed-routes once.
 package filesync
 
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/routing"
+	"floe/transport/routeload"
 )
 
 const (
@@ -26,6 +30,14 @@ type Cluster interface {
 	Changed() <-chan struct{}
 	Read(ctx context.Context) (*fsm.View, error)
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
+}
+
+// withoutPath removes the file name from an error, for messages that already contain it.
+func withoutPath(err error) error {
+	if at, ok := errors.AsType[*os.PathError](err); ok {
+		return at.Err
+	}
+	return err
 }
 
 func checksum(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
@@ -63,10 +75,32 @@ func record(ctx context.Context, cluster Cluster, history fsm.File, now fsm.File
 	return err
 }
 
+// loadOver loads u unless other routes have been loaded since the given state was read, so that a slow node does not
+// overwrite a later edit. Changes of derived routes do not count, as they may be frequent.
+func loadOver(ctx context.Context, cluster Cluster, u routing.Update, was fsm.Routes, from string) (fsm.Result, error) {
+	loader := routeload.New(cluster)
+	result, err := loader.Load(ctx, u, fsm.AtVersion(was.Version), from)
+	if errors.Is(err, fsm.ErrRoutesChanged) && cluster.View().Routes.LoadedAt == was.LoadedAt {
+		return loader.Load(ctx, u, fsm.Condition{}, from)
+	}
+	return result, err
+}
+
 // poll calls step until it returns true or ctx is done.
 func poll(ctx context.Context, step func(context.Context) (done bool)) {
 	for ctx.Err() == nil && !withTimeout(ctx, step) {
 		wake.After(ctx, pollInterval)
+	}
+}
+
+// retry is poll that also calls step after each change of the cluster's state.
+func retry(ctx context.Context, cluster Cluster, step func(context.Context) (done bool)) {
+	for ctx.Err() == nil {
+		changed := cluster.Changed()
+		if withTimeout(ctx, step) {
+			return
+		}
+		wake.After(ctx, pollInterval, changed)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"floe/cluster/wake"
 	"floe/fsm"
 )
 
@@ -25,13 +24,7 @@ type FirstRoutes struct {
 // Run tells the other nodes that this node has such a file, or no longer has one. It returns once that is committed, or ctx
 // is done.
 func (f *FirstRoutes) Run(ctx context.Context) {
-	for ctx.Err() == nil {
-		changed := f.Cluster.Changed()
-		if withTimeout(ctx, f.step) {
-			return
-		}
-		wake.After(ctx, pollInterval, changed) // the others serve as soon as the cluster has formed
-	}
+	retry(ctx, f.Cluster, f.step) // the others serve as soon as the cluster has formed
 }
 
 // step brings this node's entry in [fsm.FirstRoutesFile] up to date, and reports whether it has.
@@ -67,11 +60,5 @@ func (f *FirstRoutes) Awaited(v *fsm.View) string {
 
 // mayBeAwaited reports whether a file of that flag can still give the cluster its first routes.
 func mayBeAwaited(v *fsm.View, flag string) bool {
-	switch {
-	case flag == "", v.Routes.Established():
-		return false
-	case flag == SeedFlag:
-		return v.Routes.LoadedAt == 0
-	}
-	return len(v.File(flag).Applied) == 0
+	return flag != "" && !v.Routes.Established() && len(v.File(flag).Applied) == 0
 }
