@@ -14,8 +14,6 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
-	"floe/routing"
-	"floe/transport/routeload"
 )
 
 const (
@@ -73,17 +71,6 @@ func record(ctx context.Context, cluster Cluster, history fsm.File, now fsm.File
 	}
 	_, err := cluster.Propose(ctx, fsm.NoteFile{Name: history.Name, Copy: now, Applied: applied}, history.Name)
 	return err
-}
-
-// loadOver loads u unless other routes have been loaded since the given state was read, so that a slow node does not
-// overwrite a later edit. Changes of derived routes do not count, as they may be frequent.
-func loadOver(ctx context.Context, cluster Cluster, u routing.Update, was fsm.Routes, from string) (fsm.Result, error) {
-	loader := routeload.New(cluster)
-	result, err := loader.Load(ctx, u, fsm.AtVersion(was.Version), from)
-	if errors.Is(err, fsm.ErrRoutesChanged) && cluster.View().Routes.LoadedAt == was.LoadedAt {
-		return loader.Load(ctx, u, fsm.Condition{}, from)
-	}
-	return result, err
 }
 
 // poll calls step until it returns true or ctx is done.

@@ -12,6 +12,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/transport/routeload"
 	"floe/transport/textfile"
 )
 
@@ -164,7 +165,7 @@ func (r *Routes) load(ctx context.Context) error {
 	now := fsm.FileCopy{Node: r.Cluster.ID(), Sum: r.file.sum, Modified: r.file.info.ModTime().UnixNano()}
 	edited := isEdit(history, now)
 	if edited {
-		result, err := loadOver(ctx, r.Cluster, r.file.update, v.Routes, routesFile+" "+r.Path)
+		result, err := r.loadOver(ctx, v.Routes)
 		if err != nil {
 			return err
 		}
@@ -172,4 +173,15 @@ func (r *Routes) load(ctx context.Context) error {
 			"routes", result.Routes, "meids", result.MEIDs, "version", result.Version)
 	}
 	return record(ctx, r.Cluster, history, now, edited)
+}
+
+// loadOver loads the file unless other routes have been loaded since the given state was read, so that a slow node does
+// not overwrite a later edit. Changes of derived routes do not count, as they may be frequent.
+func (r *Routes) loadOver(ctx context.Context, was fsm.Routes) (fsm.Result, error) {
+	loader, from := routeload.New(r.Cluster), routesFile+" "+r.Path
+	result, err := loader.Load(ctx, r.file.update, fsm.AtVersion(was.Version), from)
+	if errors.Is(err, fsm.ErrRoutesChanged) && r.Cluster.View().Routes.LoadedAt == was.LoadedAt {
+		return loader.Load(ctx, r.file.update, fsm.Condition{}, from)
+	}
+	return result, err
 }

@@ -139,12 +139,14 @@ func (s *Seed) step(ctx context.Context, u routing.Update) (done bool) {
 	return record(ctx, s.Cluster, v.File(SeedFlag), fsm.FileCopy{Node: s.Cluster.ID(), Sum: SeedFlag}, true) == nil
 }
 
+// load loads the seed, unless a route or an MEID has been loaded since the given state was read.
 func (s *Seed) load(ctx context.Context, u routing.Update, was fsm.Routes) (fsm.Result, error) {
-	from := "seed " + s.Path
-	if was.LoadedAt == 0 {
-		return routeload.New(s.Cluster).Load(ctx, u, fsm.AtVersion(0), from)
+	unchanged := fsm.AtVersion(0) // this alone lets derived routes change meanwhile
+	if was.LoadedAt != 0 {
+		unchanged = fsm.AtVersion(was.Version)
+		u = withoutKnownMEIDs(u, was)
 	}
-	return loadOver(ctx, s.Cluster, withoutKnownMEIDs(u, was), was, from)
+	return routeload.New(s.Cluster).Load(ctx, u, unchanged, "seed "+s.Path)
 }
 
 func (s *Seed) reportLoad(r fsm.Result) {

@@ -12,9 +12,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/routing/derive"
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/virtual"
 )
+
+var secondSubscription = fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Subscribe, SubID: 2, Endpoint: "x:1"}}}
 
 // runSeed starts a node with a seed file, which is missing if text is empty.
 func runSeed(t *testing.T, cluster Cluster, text string) *Seed {
@@ -137,6 +140,52 @@ func TestSeedLoadsInPartOnlyIfItsRouteTableIsValid(t *testing.T) {
 		u, err := s.parse(seedText)
 		if (err != nil) != (wantBlocks == 0) || err == nil && len(u.Blocks)+len(s.leftOut) != 2 || err == nil && len(u.Blocks) != wantBlocks {
 			t.Errorf("%q: %d blocks, left out %v, error %v; want %d blocks", seedText, len(u.Blocks), s.leftOut, err, wantBlocks)
+		}
+	}
+}
+
+func TestSeedLoadsBesideDerivedRoutesThatWereSentAndKeepChanging(t *testing.T) {
+	s := newSubscribedState(t)
+	commit(t, s, fsm.EstablishRoutes{})
+	s.Intercept(func(fsm.Op) error {
+		s.Intercept(func(op fsm.Op) error {
+			t.Fatalf("a second proposal: %v", op)
+			return nil
+		})
+		commit(t, s, secondSubscription)
+		return nil
+	})
+
+	seed := runSeed(t, member{s, "n1"}, tableTo("a"))
+	wantLoaded(t, s, "a:1", nil)
+	if got := seed.Problems(); len(got) != 0 {
+		t.Errorf("problems = %q", got)
+	}
+}
+
+func TestSeedKeepsAnMEIDThatIsSetBeforeItsSecondAttempt(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := newSubscribedState(t)
+		commit(t, s, loadOf(mapOf("mme_ar|user:1|a")))
+		overtaking := []fsm.Op{secondSubscription, loadOf(mapOf("mme_ar|user:1|b"))}
+		s.Intercept(func(fsm.Op) error {
+			if len(overtaking) > 0 {
+				commit(t, s, overtaking[0])
+				overtaking = overtaking[1:]
+			}
+			return nil
+		})
+		runSeed(t, member{s, "n1"}, tableTo("seed")+mapOf("mme_ar|seed:1|a b c"))
+		wantLoaded(t, s, "seed:1", map[string]string{"a": "user:1", "b": "user:1", "c": "seed:1"})
+	})
+}
+
+func TestSeedThatIsTooLargeOrRefusedIsReported(t *testing.T) {
+	for want, text := range map[string]string{"more than 1000 bytes": strings.Repeat(tableTo("a"), 100), "no room": tableTo("a")} {
+		s := newSubscribedState(t)
+		s.Intercept(func(fsm.Op) error { return &fsm.Refusal{Kind: fsm.ErrRoutes, Detail: "no room"} })
+		if got := runSeed(t, member{s, "n1"}, text).Problems(); len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("problems = %q, want %q", got, want)
 		}
 	}
 }
