@@ -202,7 +202,7 @@ func (m *failures) condition(now time.Time, queued, inFlight int) (c condition, 
 	switch {
 	case failsOnEvent && p.spent >= heldUpAfter:
 		return stuck, cause
-	case failsOnEvent:
+	case failsOnEvent, kept && !p.absent && m.failing():
 		return repeating, cause
 	case inFlight > 0 && min(now.Sub(m.last.owed), now.Sub(m.last.succeeded)) > heldUpAfter:
 		return silent, cause

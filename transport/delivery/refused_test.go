@@ -138,6 +138,25 @@ func TestStatusKeepsItsRemedyBetweenARefusalAndItsFailedWrite(t *testing.T) {
 	})
 }
 
+func TestSubscriberWhoseEventCannotBeSetAsideIsAbsentOnlyIfItIsUnreachable(t *testing.T) {
+	withRecording(t, func(t *testing.T, run *durableRun) {
+		if err := os.WriteFile(run.budget.config.SpoolDir+"/failed", nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		run.store(0, 1)
+		r := run.subscriber()
+		virtual.Wait()
+		r.Reject(thrown, run.takeAll()...)
+		time.Sleep(run.config.ReapEvery)
+		virtual.Wait()
+		run.wantStatus("the spool is failing", "; repair the receiver or the spool")
+
+		time.Sleep(time.Second)
+		r.Fail(crashed)
+		run.wantStatus("the spool is failing", "is absent or hangs")
+	})
+}
+
 // fillSpareRoom lets the subscriber throw on as many events as the spool holds, and returns those that are set aside.
 func (d *durableRun) fillSpareRoom() []int {
 	d.t.Helper()

@@ -207,6 +207,9 @@ func (r *repeats) decide(p *repeat, e ending, now int64, retry time.Duration) {
 		r.toSetAside = append(r.toSetAside, p)
 		return
 	}
+	if retry == 0 || e.kind == timedOut { // no write is due that could show a repair
+		p.writeErr = nil
+	}
 	counted.delay = counted.backoff.Next()
 	if e.delay > 0 {
 		counted.delay = max(e.delay, firstBackoff)

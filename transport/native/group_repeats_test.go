@@ -236,17 +236,26 @@ func TestOneEventIsSetAsidePerRetryWhileAllFail(t *testing.T) {
 	}
 }
 
-func TestReportKeepsAFailedWriteWhileTheEventFailsAgain(t *testing.T) {
+func TestReportKeepsAFailedWriteWhileAnotherIsDue(t *testing.T) {
 	errFull := errors.New("disk full")
-	for _, kind := range []endingKind{endedByNak, timedOut, terminated} {
-		r := repeatsRun{retry: time.Minute}
+	for _, test := range []struct {
+		kind  endingKind
+		retry time.Duration
+		due   bool
+	}{
+		{terminated, 0, true},
+		{endedByNak, time.Minute, true},
+		{endedByNak, 0, false},
+		{timedOut, time.Minute, false},
+	} {
+		r := repeatsRun{retry: test.retry}
 		r.add(&delivery.Event{Cost: 1}, 1, ending{kind: terminated, cause: errTerminated}, r.now, r.retry)
 		r.notStored(r.nextToSetAside()[0], errFull, r.now)
 
 		r.wait(lastBackoff)
-		r.ended(r.wantSent(t, 1)[0], ending{kind: kind, cause: errAnswered}, r.now, r.retry)
-		if cause := r.report(r.now).Cause; !errors.Is(cause, errFull) {
-			t.Errorf("after the ending %v, the cause is %v", kind, cause)
+		r.ended(r.wantSent(t, 1)[0], ending{kind: test.kind, cause: errAnswered}, r.now, r.retry)
+		if cause := r.report(r.now).Cause; errors.Is(cause, errFull) != test.due {
+			t.Errorf("%+v: the cause is %v", test, cause)
 		}
 	}
 }
