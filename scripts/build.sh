@@ -2,7 +2,7 @@
 # Finds the version, builds the static binary and collects the manual and the licences,
 # for scripts/run, install, image and package.
 # Source it at the top of the tree. It sets:
-#   program_version  what `floe version` reports, as after a plain go build: v0.16.0-dev.20261227091500+g0123abc
+#   program_version  what `floe version` reports, as after a plain go build: v0.17.0-dev.20261227091500+g0123abc
 #   commit_time      in seconds since 1970; 0 if the commit is unknown
 
 export PATH=$PATH:/usr/local/go/bin

@@ -30,7 +30,7 @@ const releaseDir = "testdata/releases"
 type release struct{ name, commit string }
 
 // unreleased lists the next release once its formats are final, and its fixtures recorded.
-var unreleased = []release{{name: "v0.16.0"}}
+var unreleased []release
 
 // program returns the binary of the release.
 func (r release) program(t *testing.T) string {
@@ -60,7 +60,7 @@ func releases(t *testing.T) []release {
 }
 
 // lastReleaseVersion is the newest cluster version that the last release supports.
-const lastReleaseVersion = fsm.Version12
+const lastReleaseVersion = fsm.Version13
 
 // buildLastRelease returns the binary of the newest release.
 func buildLastRelease(t *testing.T) string {

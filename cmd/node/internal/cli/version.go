@@ -16,12 +16,12 @@ import (
 
 const (
 	// nextRelease is the release that this source leads to. scripts/build.sh reads it from here.
-	nextRelease = "v0.16.0"
+	nextRelease = "v0.17.0"
 	// archivedCommit is the commit and its Unix time. git archive fills it in: see .gitattributes.
 	archivedCommit = "$Format:%H %ct$"
 )
 
-// binaryVersion returns the version of this binary, such as v0.16.0-dev.20261227091500+g0123abc.
+// binaryVersion returns the version of this binary, such as v0.17.0-dev.20261227091500+g0123abc.
 func binaryVersion() string {
 	var settings []debug.BuildSetting
 	if info, ok := debug.ReadBuildInfo(); ok {
