@@ -52,6 +52,6 @@ func (n *Node) heldVersionProblem() string {
 	}
 
 	voter := view.Servers[i].ID
-	return fmt.Sprintf("node %s serves no clients, because voter %s last ran a release before v0.15.0 and holds the cluster at version %d; "+
-		"start it on v0.15.0 or, if it is permanently lost, run floe remove %s", n.ID(), voter, view.Version, shellescape.Quote(voter))
+	return fmt.Sprintf("node %s serves no clients, because voter %s last ran a release before v0.16.0 and holds the cluster at version %d; "+
+		"start it on v0.16.0 or, if it is permanently lost, run floe remove %s", n.ID(), voter, view.Version, shellescape.Quote(voter))
 }

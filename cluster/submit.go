@@ -48,9 +48,7 @@ func (n *Node) newProposal(ctx context.Context, from string, ops ...fsm.Op) (*pr
 	c.Repeat = true // the first copy can be the last to arrive
 	c.Author = view.AuthorIn(ctx)
 	c.Automatic = view.AutomaticIn(ctx)
-	if view.ChecksScopes() {
-		c.Scope = fsm.ScopeIn(ctx)
-	}
+	c.Scope = fsm.ScopeIn(ctx)
 
 	for i, op := range ops {
 		c.Op, c.After = op, c.Request

@@ -115,7 +115,7 @@ const (
 	//   - [Command.Scope]
 	//   - [Routes.ProvisionalAt] and [EstablishRoutes], and a restore that keeps the cluster's [FirstRoutesFile]
 	//   - Slice definitions whose names and choices no longer count towards [MaxSliceBytes]
-	//   - Slice with macro parameters, arithmetic in #if or an unscoped enumerator as a number; the node that receives a load checks this
+	//   - Slice with macro parameters, arithmetic in #if or an unscoped enumerator as a number
 	Version13 = 13
 
 	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.
@@ -123,11 +123,11 @@ const (
 
 	// OldestServed is the oldest cluster version at which a node serves clients. It replays an older state as it is, and
 	// waits until a leader has raised the version. Code outside this package need not consider the versions below it.
-	OldestServed = Version12
+	OldestServed = Version13
 
 	// OldestPeer is the cluster version that every node beside this one must support. A leader therefore raises any lower
 	// version to it at once.
-	OldestPeer = Version12
+	OldestPeer = Version13
 
 	// OldestRestored is the lowest cluster version of a state that is restored into a directory. A later backup keeps its
 	// own version, also below OldestServed, so that the release which took it can open the directory.

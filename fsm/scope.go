@@ -86,9 +86,6 @@ func ScopeIn(ctx context.Context) Scope {
 	return s
 }
 
-// ChecksScopes reports whether a command may have a scope at the cluster version of v.
-func (v *View) ChecksScopes() bool { return v.Version >= Version13 }
-
 // reach collects the parts of a scope.
 type reach struct {
 	before, after *View

@@ -16,8 +16,8 @@ import (
 	"floe/scripts/peers"
 )
 
-// oldRelease is the commit of v0.15.0, whose chart and image must upgrade.
-const oldRelease = "bf0bb31b"
+// oldRelease is the commit of v0.16.0, whose chart and image must upgrade.
+const oldRelease = "2c0695ee"
 
 // kubernetesFiles returns the path of a file that prepareKubernetesFiles has made.
 func kubernetesFiles(name string) string {

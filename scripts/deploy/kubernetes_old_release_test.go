@@ -10,8 +10,6 @@ import (
 	"floe/transport/http/api"
 )
 
-const ownNamespace = ` --set "clientNamespaces={$NAMESPACE}"`
-
 // installOld runs an install command of the manual with the chart and the image of the last release.
 func (n *namespace) installOld(command string) {
 	n.t.Helper()
@@ -21,10 +19,9 @@ func (n *namespace) installOld(command string) {
 	wantText(n.t, "the image of floe-0", n.get("pod/floe-0", "{.spec.containers[0].image}"), "/floe:old")
 }
 
-// installOldRelease uses the command of that release's manual, which names no namespaces.
 func (n *namespace) installOldRelease(flags string) {
 	n.t.Helper()
-	n.installOld("helm install floe scripts/deploy/helm/floe --set-string image.repository=$REGISTRY/floe,image.tag=1 --wait " + flags)
+	n.installOld(n.page("Install").take("helm install") + " " + flags)
 }
 
 func (n *namespace) installOldReleaseWithTLS(flags string) {
@@ -32,23 +29,20 @@ func (n *namespace) installOldReleaseWithTLS(flags string) {
 	n.installOld(n.createTLSSecrets() + " " + flags)
 }
 
-// The former chart had no NetworkPolicy. An upgrade must neither keep that unasked, nor cut off clients unasked.
+// The chart and the image change in two upgrades, of which only the second restarts the pods.
 func testOldRelease(_ *testing.T, n *namespace) {
 	n.installOldRelease("")
 	n.startIce()
 	n.step("cut-off", func(_ *testing.T, n *namespace) {
 		n.cutOff("floe-0")
-		n.wantUpgradeRefused(n.page("Upgrade").take("helm upgrade")+ownNamespace, "floe-0")
+		n.wantUpgradeRefused(n.page("Upgrade").take("helm upgrade"), "floe-0")
 		n.reconnect("floe-0")
 		n.awaitVoters(3)
 	})
 	n.step("upgrade", func(t *testing.T, n *namespace) {
 		n.startChanges("floe")
 		before := n.pods()
-		_, err := n.shell(n.page("Upgrade").take("helm upgrade"))
-		wantText(t, "the error of an upgrade without the value", fmt.Sprint(err), "--set 'clientNamespaces={"+n.name+"}'")
-
-		n.upgrade("--wait" + ownNamespace) // the new chart with the old image
+		n.upgrade("--wait") // the new chart with the old image
 		n.must("get", "networkpolicy/floe")
 		n.awaitVoters(3)
 		n.wantPods(before)
@@ -65,8 +59,7 @@ func testOldRelease(_ *testing.T, n *namespace) {
 	})
 }
 
-// With TLS, the former chart named the topics to every pod. Its image closes port 7481 to unlisted addresses, which must
-// fail neither a probe nor the check of the next upgrade.
+// With TLS, port 7481 is closed to unlisted addresses, which must fail neither a probe nor the check of an upgrade.
 func testOldReleaseWithTLS(t *testing.T, n *namespace) {
 	n.installOldReleaseWithTLS("")
 	n.mustFloe("floe-0", "create", "Secret")
@@ -82,16 +75,13 @@ func testOldReleaseWithTLS(t *testing.T, n *namespace) {
 		must(t, err)
 		wantText(t, path, text, want)
 	}
-	wantPage("/metrics", `topic="Secret"`)
+	wantPage("/metrics", "may not read the metrics")
 
 	_, err := n.shell(n.page("Upgrade").take("helm upgrade") + " --set serviceMonitor.enabled=true")
 	wantText(t, "the error of an upgrade with a ServiceMonitor", fmt.Sprint(err), "--set 'metricsFrom={CIDR,...}'")
 
 	n.upgrade("--wait") // the new chart with the old image
 	n.awaitVoters(3)
-	if text, err := get("/metrics"); err == nil {
-		t.Errorf("the old image serves an unlisted pod:\n%s", text)
-	}
 
 	n.page("Upgrade").run("helm upgrade")
 	n.awaitVoters(3)
@@ -108,18 +98,17 @@ func testOldReleaseWithTLS(t *testing.T, n *namespace) {
 	wantPage("/metrics", `topic="Secret"`)
 }
 
-// The changelog's way: the chart, the image and the list of namespaces change in one upgrade.
+// The manual's way: the chart and the image change in one upgrade, which keeps the list of namespaces.
 func testOldReleaseInOneStep(t *testing.T, n *namespace) {
 	const ports = "4222 7480 10000"
 	listed, unlisted := n.newNamespace(t), n.newNamespace(t)
-	n.installOldRelease("--set nats=true")
+	n.installOldRelease("--set 'nats=true,clientNamespaces={" + listed.name + "}'")
 	n.startIce()
 	listed.startIceAt(n, "Listed")
 	messages := n.startNATS()
 	n.startChanges("floe")
-	unlisted.awaitOpenPorts(n, ports, ports)
 
-	n.upgradeOldRelease(" --set 'clientNamespaces={" + listed.name + "}'")
+	n.upgradeOldRelease()
 	n.must("get", "networkpolicy/floe")
 	n.ice.check(t, "upgrade of chart and image, own namespace", 0)
 	listed.ice.check(t, "upgrade of chart and image, listed namespace", 0)
@@ -129,21 +118,20 @@ func testOldReleaseInOneStep(t *testing.T, n *namespace) {
 	}
 }
 
-// With TLS and allowFrom, the changelog has no step.
 func testOldReleaseWithTLSInOneStep(t *testing.T, n *namespace) {
 	n.installOldReleaseWithTLS("--set 'nats=true,allowFrom={" + anyAddress + "}'")
 	n.startIce()
 	messages := n.startNATS()
 	n.startChanges("floe", n.copyCertificate()...)
-	n.upgradeOldRelease("")
+	n.upgradeOldRelease()
 	n.ice.check(t, "upgrade of chart and image", 0)
 	messages.check(t, "upgrade of chart and image")
 }
 
 // upgradeOldRelease runs the manual's upgrade, and waits until the cluster version has risen.
-func (n *namespace) upgradeOldRelease(flags string) {
+func (n *namespace) upgradeOldRelease() {
 	n.t.Helper()
-	n.mustShell(n.page("Upgrade").take("helm upgrade") + flags)
+	n.mustShell(n.page("Upgrade").take("helm upgrade"))
 	n.awaitVoters(3)
 	patiently(n.t, func() error {
 		var s api.Status

@@ -28,8 +28,7 @@ type savedLoss struct {
 	Several                            bool
 	At                                 time.Time
 	Harmless                           bool `json:",omitempty"`
-	// Unstored stands for lostUnstored, which is saved as lostFromQueue. After a downgrade, v0.15.0 would report a kind that
-	// it does not know as a broken manifest.
+	// Unstored stands for lostUnstored in a file of v0.16.0, which saved that kind as lostFromQueue.
 	Unstored bool `json:",omitempty"`
 }
 
@@ -38,11 +37,10 @@ func (all *losses) save(path string) error {
 	all.mu.Lock()
 	for _, s := range all.series {
 		if l := s.latest; l.outlastsRestart() {
-			kind, unstored := l.kind, l.kind == lostUnstored
-			if unstored {
-				kind = lostFromQueue
-			}
-			saved = append(saved, savedLoss{kind, l.from.kind, l.from.topic, l.from.name, l.from.address, l.cause, s.total, s.several, s.at, l.harmless, unstored})
+			saved = append(saved, savedLoss{
+				Kind: l.kind, Party: l.from.kind, Topic: l.from.topic, Name: l.from.name, Address: l.from.address,
+				Cause: l.cause, Events: s.total, Several: s.several, At: s.at, Harmless: l.harmless,
+			})
 		}
 	}
 	all.mu.Unlock()

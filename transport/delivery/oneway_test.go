@@ -295,18 +295,23 @@ func TestTraceShowsWhoMissedAOnewayEvent(t *testing.T) {
 	})
 }
 
-func TestMissedEventsAreSavedAsAKindThatTheLastReleaseKnows(t *testing.T) {
-	var before, after losses
+func TestMissedEventsAreReportedAfterARestart(t *testing.T) {
+	var before losses
 	before.report(hclog.NewNullLogger(), loss{kind: lostUnstored, from: party{kind: "subscriber", topic: "a", name: "s"}, events: 3})
-	path := filepath.Join(t.TempDir(), lossesFile)
-	if err := errors.Join(before.save(path), after.load(path)); err != nil {
+	current, former := filepath.Join(t.TempDir(), lossesFile), filepath.Join(t.TempDir(), lossesFile)
+	asV016 := fmt.Appendf(nil, `[{"Kind":1,"Party":"subscriber","Topic":"a","Name":"s","Events":3,"At":%q,"Unstored":true}]`,
+		time.Now().Format(time.RFC3339))
+	if err := errors.Join(before.save(current), os.WriteFile(former, asV016, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 
-	if text, _ := os.ReadFile(path); !strings.Contains(string(text), fmt.Sprintf(`"Kind":%d,`, lostFromQueue)) {
-		t.Errorf("the file has %s", text)
-	}
-	if got := after.describe("n1"); len(got) != 1 || !strings.Contains(got[0].Text, "missed 3 events") {
-		t.Errorf("after a restart, the status has %q", got.Problems())
+	for _, path := range []string{current, former} {
+		var after losses
+		if err := after.load(path); err != nil {
+			t.Fatal(err)
+		}
+		if got := after.describe("n1"); len(got) != 1 || !strings.Contains(got[0].Text, "missed 3 events") {
+			t.Errorf("after a restart, the status has %q", got.Problems())
+		}
 	}
 }

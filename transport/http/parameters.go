@@ -88,6 +88,9 @@ var staleParam = aBool.named("stale",
 // allowWidening names the parameter without which a removal that widens access is refused.
 const allowWidening = "allow_widening"
 
+// scopeHeader limits a change to the scope of its plan.
+const scopeHeader = "Floe-Scope"
+
 // parameters returns all query parameters that the endpoint accepts.
 func (e *endpoint) parameters() []param {
 	if strings.HasPrefix(e.pattern, "GET ") || e.role == fsm.RoleRead {

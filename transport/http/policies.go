@@ -3,7 +3,6 @@ package http
 import (
 	"context"
 	"net/http"
-	"strings"
 
 	"floe/fsm"
 	"floe/topics/subject"
@@ -41,15 +40,10 @@ func (s *topicService) setPolicy(ctx context.Context, r *http.Request, req api.P
 	}
 
 	v := s.replica.View().VisibleTo(permissionsIn(ctx))
-	stored := PolicyToAPI(p.StoredAt(v.Version))
-	var warnings []string
+	stored := PolicyToAPI(p)
 	if warning := unmatchedWarning(p); warning != "" && len(plan.Matching(v.Graph, []string{p.Pattern})) == 0 {
-		warnings = append(warnings, warning)
+		stored.Warning = warning
 	}
-	if p.Unlimited() && stored.KeepSeconds != 0 {
-		warnings = append(warnings, "--keep has a limit until all nodes are upgraded; set the policy again then to lift it")
-	}
-	stored.Warning = strings.Join(warnings, "; ")
 	return stored, nil
 }
 

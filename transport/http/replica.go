@@ -218,9 +218,6 @@ func (p *replica) changeFrom(ctx context.Context, op fsm.Op, from string, submit
 // Propose submits op if the caller's grant permits it.
 func (p *replica) Propose(ctx context.Context, op fsm.Op, from string) (result fsm.Result, err error) {
 	_, err = p.changeFrom(ctx, op, from, func(ctx context.Context) (err error) {
-		if err := p.checkScopeEarly(ctx, op); err != nil {
-			return err
-		}
 		result, err = p.Cluster.Propose(ctx, op, from)
 		return err
 	})

@@ -14,19 +14,16 @@ import (
 func TestScopeHeaderLimitsAChangeToItsPlan(t *testing.T) {
 	more, unrelated := fsm.Link{From: "B", To: "A"}, fsm.Link{From: "B", To: "C"}
 	for name, c := range map[string]struct {
-		version            uint32
 		inQuestion, inCall fsm.Op
 		want               api.Kind
 	}{
-		"more":                        {version: fsm.Version13, inQuestion: more, want: api.Changed},
-		"more just before the commit": {version: fsm.Version13, inCall: more, want: api.Changed},
-		"unrelated":                   {version: fsm.Version13, inCall: unrelated},
-		"more during an upgrade":      {version: fsm.Version12, inQuestion: more, want: api.Changed},
-		"unrelated during an upgrade": {version: fsm.Version12, inQuestion: unrelated},
+		"more":                        {inQuestion: more, want: api.Changed},
+		"more just before the commit": {inCall: more, want: api.Changed},
+		"unrelated":                   {inCall: unrelated},
 	} {
 		t.Run(name, func(t *testing.T) {
 			group := apitest.EmptyGroup()
-			group.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: c.version})
+			group.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 			w := newFixture(t, func(config *floehttp.Config) { config.Cluster = group })
 			w.ApplyFiles(t, apitest.Files("g", "create A B C; link A B"))
 			plan := apitest.MustCall[api.Plan](t, w.Client, "DELETE", "/v1/topics/plan?name=A", nil)

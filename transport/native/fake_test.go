@@ -145,9 +145,9 @@ func (n *net) dial(ctx context.Context, from, to string) (Stream, error) {
 		n.sent[frame[0]]++
 	}
 	n.open = append(n.open, a)
-	server, reader := n.nodes[to], Reader{Node: from, ReadsLinked: from != lastRelease}
+	server := n.nodes[to]
 	n.wg.Go(func() {
-		_ = server.Serve(context.WithoutCancel(ctx), reader, b) // tests break streams on purpose
+		_ = server.Serve(context.WithoutCancel(ctx), from, b) // tests break streams on purpose
 		b.Abort()
 	})
 	return a, nil

@@ -19,8 +19,7 @@ import (
 const answerPrefix = "$FLOE.ACK."
 
 // jetStreamPrefix precedes such a subject for clients, because nats.java sends no answer to any other. Nodes exchange the
-// subject without it, which is all that those up to v0.15.0 parse. The result has six tokens; from eight on, libraries read
-// it as JetStream's metadata.
+// subject without it. The result has six tokens; from eight on, libraries read it as JetStream's metadata.
 const jetStreamPrefix = "$JS.ACK."
 
 // AppendClientReply appends a reply subject in the form that clients get.

@@ -7,20 +7,13 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-// lastRelease is the id of a node that opens its streams as v0.15.0 does.
-const lastRelease = "old"
-
 func TestALineSaysWhetherItsEventCameOverALink(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := newGroup(t, "A", "B")
 		g.do(t, fsm.Link{From: "A", To: "B"})
 		net := newNet(t, g)
-		n1, n2, old := net.start("n1"), net.start("n2"), net.start(lastRelease)
-		marked := map[*Subscriber]bool{
-			subscribe(t, n1, "A", "B"):  true,
-			subscribe(t, n2, "A", "B"):  true,
-			subscribe(t, old, "A", "B"): false,
-		}
+		n1, n2 := net.start("n1"), net.start("n2")
+		subscribers := []*Subscriber{subscribe(t, n1, "A", "B"), subscribe(t, n2, "A", "B")}
 
 		publish(t, n1, "A", Message{})
 		publish(t, n1, "B", Message{})
@@ -30,11 +23,11 @@ func TestALineSaysWhetherItsEventCameOverALink(t *testing.T) {
 		}
 		n1.config.Hub.Topic("B").Deliver(fromOutside, nil)
 
-		for s, isMarked := range marked {
+		for _, s := range subscribers {
 			for i, want := range []struct {
 				topic  string
 				linked bool
-			}{{"A", false}, {"B", isMarked}, {"B", false}, {"B", isMarked}} {
+			}{{"A", false}, {"B", true}, {"B", false}, {"B", true}} {
 				if got := next(t, s); got.Event.Topic != want.topic || got.Linked != want.linked {
 					t.Errorf("event %d is on %q and linked: %t, want %+v", i, got.Event.Topic, got.Linked, want)
 				}

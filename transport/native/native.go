@@ -229,7 +229,7 @@ func (n *Native) Push(id topics.ID, ev *delivery.Event, linked bool) {
 
 	n.pushLocal(w, id, ev)
 	for _, o := range w.remote {
-		o.queue.put(item{id &^ o.unreadBits, ev}, n.budget.Now())
+		o.queue.put(item{id, ev}, n.budget.Now())
 	}
 }
 

@@ -345,7 +345,7 @@ func TestInvalidFrameClosesStream(t *testing.T) {
 		for _, b := range [][]byte{{}, {'I'}, append(frameHead(frameInterest, 1), 1), frameHead(frameAck, 1), frameHead('Z', 1)} {
 			a, server := newStreams()
 			a.out <- b
-			if err := n.Serve(t.Context(), Reader{Node: "x"}, server); !errors.Is(err, errFrame) {
+			if err := n.Serve(t.Context(), "x", server); !errors.Is(err, errFrame) {
 				t.Errorf("%x: got %v", b, err)
 			}
 		}
@@ -367,7 +367,7 @@ func TestStalledPeerDoesNotBlockPublisher(t *testing.T) {
 		b.out = make(chan []byte) // never read
 		a.out <- appendInterest(nil, 1, []topics.ID{n.config.Hub.Topic("A").ID()})
 		done := make(chan error)
-		go func() { done <- n.Serve(t.Context(), Reader{Node: "x"}, b) }()
+		go func() { done <- n.Serve(t.Context(), "x", b) }()
 		await(t, n, func() bool { return n.Wants(n.config.Hub.Topic("A").ID()) })
 		for range 1000 {
 			publish(t, n, "A", Message{Data: []byte("x")})

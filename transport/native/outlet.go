@@ -19,11 +19,9 @@ const maxTopics = topics.MaxTopics
 // outlet is the sending end of a stream that another node opened.
 type outlet struct {
 	sender
-	node string
-	// unreadBits is linkedBit if that node would take it for a part of the topic id, and otherwise 0.
-	unreadBits topics.ID
-	stall      stall
-	ids        []topics.ID // sorted; guarded by Native.mu
+	node  string
+	stall stall
+	ids   []topics.ID // sorted; guarded by Native.mu
 	// serial orders the outlets. It is 0 until the first interest arrives, and guarded by Native.mu.
 	serial   uint64
 	closed   atomic.Bool
@@ -36,21 +34,10 @@ type outlet struct {
 	membersLeft bool
 }
 
-// Reader is a node that has opened a stream.
-type Reader struct {
-	Node string
-	// ReadsLinked is set if it knows the mark of an event that came over a link.
-	ReadsLinked bool
-}
-
 // Serve serves a stream that another node opened: it reads that node's interest and sends the matching events. It
 // returns when the stream closes.
-func (n *Native) Serve(ctx context.Context, reader Reader, s Stream) error {
-	node := reader.Node
+func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 	o := &outlet{sender: sender{stream: s, acks: make(chan ack, 1)}, node: node, patterns: map[pattern]*subscription{}}
-	if !reader.ReadsLinked {
-		o.unreadBits = linkedBit
-	}
 	o.readers = map[pattern]int64{}
 	o.stall.stream = s
 	n.mu.Lock()

@@ -226,7 +226,7 @@ func TestStopReportsTheEventsBehindAStalledStreamOnly(t *testing.T) {
 			a, b := newStreams()
 			b.out = make(chan []byte) // never read
 			a.out <- appendInterest(nil, 1, []topics.ID{hub.Topic("A").ID()})
-			go n.Serve(t.Context(), Reader{Node: "n2"}, b)
+			go n.Serve(t.Context(), "n2", b)
 			defer a.Abort()
 			virtual.Wait()
 			for range 3 {

@@ -84,7 +84,7 @@ func startCluster(t *testing.T) *testCluster {
 			up, down := make(chan delayedFrame, 4096), make(chan delayedFrame, 4096)
 			ctx, cancel := context.WithCancel(t.Context())
 			running.Go(func() {
-				_ = events[to].Serve(ctx, native.Reader{Node: id, ReadsLinked: true}, &delayedStream{up, down, roundTrip / 2, ctx, cancel})
+				_ = events[to].Serve(ctx, id, &delayedStream{up, down, roundTrip / 2, ctx, cancel})
 			})
 			return &delayedStream{down, up, roundTrip/2 + c.interestDelay, ctx, cancel}, nil
 		}

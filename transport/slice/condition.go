@@ -1,7 +1,6 @@
 package slice
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -31,12 +30,6 @@ func (p *preprocessor) holds(word token, line *cursor) bool {
 	}
 
 	c := condition{cursor: cursor{rest: p.expand(nil, tokens, nil), last: word}}
-	for _, t := range c.rest {
-		if slices.Contains(arithmetic, t.text) {
-			p.into.require13(t, "arithmetic in a condition")
-		}
-	}
-
 	value := c.choice(0)
 	if !c.done() {
 		c.peek().unexpected("an operator")
@@ -46,8 +39,6 @@ func (p *preprocessor) holds(word token, line *cursor) bool {
 	}
 	return value != 0
 }
-
-var arithmetic = strings.Fields("+ - * / % << >> & | ^ ~ ?")
 
 // operators has the binary operators of C. Go's parser would give several of them another precedence.
 var operators = map[string]struct {

@@ -20,7 +20,7 @@ func mustPrepare(t *testing.T, text string) *fsm.Slice {
 	return stored
 }
 
-func TestNewerSyntaxCompilesAndNeedsClusterVersion13(t *testing.T) {
+func TestMacrosArithmeticAndUnscopedEnumeratorsCompile(t *testing.T) {
 	for text, want := range map[string]string{
 		"#define OP(n, T) void set##n(T n);\ninterface I { OP(X,\nint) }":                                          "::I::setX(int X)",
 		"#define ID(x) x\n#define IN(T) M::T\nmodule M { enum E { a } } interface I { void f(ID(ID(IN(E))) ID); }": "::I::f(::M::E ID)",
@@ -32,15 +32,9 @@ func TestNewerSyntaxCompilesAndNeedsClusterVersion13(t *testing.T) {
 		if got := Operations(stored); !slices.Equal(got, []string{want}) {
 			t.Errorf("%q: got %q", text, got)
 		}
-		expectError(t, CheckVersion(stored, fsm.Version12), "needs cluster version 13")
-		if err := CheckVersion(stored, fsm.Version13); err != nil {
-			t.Error(err)
-		}
 	}
 
-	if err := CheckVersion(mustPrepare(t, "#define UNUSED(\n"+everySyntax), fsm.Version12); err != nil {
-		t.Error(err)
-	}
+	mustPrepare(t, "#define UNUSED(\n"+everySyntax)
 }
 
 func TestLoadContinuesACommentAndStoredTextKeepsItsMeaning(t *testing.T) {
@@ -71,7 +65,7 @@ func TestLoadDefinesIceVersionAndStoredTextKeepsItsMeaning(t *testing.T) {
 		mustPrepare(t, text): "::I::now()", mustCollect(t, "A.ice"): "::I::now()", &earlier: "::I::old()",
 		mustPrepare(t, "#define ICE_VERSION 30600\n"+text): "::I::old()",
 	} {
-		if got := Operations(stored); !slices.Equal(got, []string{want}) || CheckVersion(stored, fsm.Version12) != nil {
+		if got := Operations(stored); !slices.Equal(got, []string{want}) {
 			t.Errorf("%+v: got %q", stored, got)
 		}
 	}

@@ -33,7 +33,6 @@ func (p *preprocessor) expandToken(dst []token, t token, rest *cursor, within []
 
 	body := cursor{rest: m.body}
 	if m.hasParameters {
-		p.into.require13(t, "a macro with parameters")
 		if !rest.accept("(") {
 			return append(dst, t)
 		}

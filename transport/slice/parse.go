@@ -112,7 +112,6 @@ func (p *parser) reference() *definition {
 	}
 	if d == nil {
 		d = p.lookUp(p.enumerators, name.text)
-		p.into.require13(name, "an enumerator without its enum's name")
 	}
 	if d == nil {
 		name.fail("%s is not defined", name.text)

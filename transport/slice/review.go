@@ -51,22 +51,6 @@ func Prepare(sent fsm.SetSlice) (*fsm.Slice, error) {
 	return stored, nil
 }
 
-// CheckVersion refuses definitions that a node of a cluster at that version may be unable to compile.
-func CheckVersion(stored *fsm.Slice, version uint32) error {
-	if version >= fsm.Version13 {
-		return nil
-	}
-
-	reviewing.Lock()
-	defer reviewing.Unlock()
-	selection, _ := Compile(stored) // Prepare reports any error
-	if selection == nil || selection.all.needs13 == "" {
-		return nil
-	}
-	return &fsm.Refusal{Kind: fsm.ErrVersion, Detail: fmt.Sprintf("%s needs cluster version %d, the cluster is at %d; upgrade all nodes first",
-		selection.all.needs13, fsm.Version13, version)}
-}
-
 // Difference lists what a change of the definitions does. Its items are sorted, and begin with "file", "operation", "class"
 // or "interface". An operation also changes with the types of its parameters, apart from classes.
 type Difference struct {

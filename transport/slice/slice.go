@@ -32,14 +32,6 @@ type Definitions struct {
 	operations map[string][]*operation // the distinct operations of each name
 	classes    classIndex
 	budget     *budget // set only while a node compiles them
-	needs13    string  // the place and kind of the first syntax that nodes before cluster version 13 refuse
-}
-
-// require13 notes a use of syntax that needs cluster version 13.
-func (s *Definitions) require13(at token, syntax string) {
-	if s.needs13 == "" {
-		s.needs13 = at.place() + ": " + syntax
-	}
 }
 
 // Load reads Slice files, and the *.ice files in and below directories. As in Ice's compilers, each file is read by

@@ -186,7 +186,7 @@ func (c *eventCluster) start(id string, others ...string) *eventNode {
 		OnStall: func(s native.Stream, notify func(time.Time)) { s.(*Stream).OnStall(notify) },
 		Uptime:  func(_ context.Context, of string) (time.Duration, error) { return time.Since(c.node(of).started), nil },
 	})
-	port.ServeStreams(func(ctx context.Context, s *Stream) { n.Serve(ctx, native.Reader{Node: string(s.Hello())}, s) })
+	port.ServeStreams(func(ctx context.Context, s *Stream) { n.Serve(ctx, string(s.Hello()), s) })
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { n.Run(ctx) })

@@ -10,8 +10,8 @@ import (
 func CheckReleases(hellos ...Hello) error {
 	for _, h := range hellos {
 		if h.Supports < fsm.OldestPeer && !h.Halted && !h.Idle() {
-			return rpc.Refuse(rpc.CodeVersion, "node %s at %s runs floe %s, and this release runs only beside v0.15.0 or later. "+
-				"Stop all nodes and start them on this release, or first upgrade them one by one to v0.15.0", h.ID, h.Address, h.Program)
+			return rpc.Refuse(rpc.CodeVersion, "node %s at %s runs floe %s, and this release runs only beside v0.16.0 or later. "+
+				"Stop all nodes and start them on this release, or first upgrade them one by one to v0.16.0", h.ID, h.Address, h.Program)
 		}
 	}
 	return nil

@@ -200,7 +200,7 @@ func TestApplySendsCredentialsAndAddsARemedy(t *testing.T) {
 	n.JoinToken, n.Keys, n.NonVoter, n.Program = "configured", keyring(t, "key"), true, "p"
 	n.hellos = map[string]any{"a:1": discovery.Hello{ID: "n1", State: logstore.Member, Supports: fsm.OldestPeer - 1}}
 	_, err := n.Apply(t.Context(), "a:1", "user")
-	wantError(t, err, "runs only beside v0.15.0 or later")
+	wantError(t, err, "runs only beside v0.16.0 or later")
 	n.wantCalls("")
 
 	n.hellos["a:1"] = memberHello("n1")

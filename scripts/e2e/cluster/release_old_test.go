@@ -17,7 +17,7 @@ import (
 // older format of the spool, and the second is the newest such release.
 func forEachTooOldRelease(t *testing.T, test func(t *testing.T, old string)) {
 	t.Parallel()
-	for _, name := range []string{"v0.4.0", "v0.14.0"} {
+	for _, name := range []string{"v0.4.0", "v0.15.0"} {
 		t.Run(name, func(t *testing.T) { test(t, buildRelease(t, name)) })
 	}
 }
@@ -54,7 +54,7 @@ func TestReleaseDataIsRaisedByTwoOfThreeVoters(t *testing.T) {
 	}
 }
 
-func TestReleaseDataBelowVersion12IsNotServedWithoutAMajority(t *testing.T) {
+func TestReleaseDataOfAnOldVersionIsNotServedWithoutAMajority(t *testing.T) {
 	needs.Heavy(t)
 	t.Parallel()
 	c, dir := unpackCluster(t, release{name: "v0.11.0"}.archive())
@@ -93,8 +93,8 @@ func TestNodeExitsBesideATooOldReleaseAndLeavesItsDataToIt(t *testing.T) {
 		n.Stop()
 
 		n.Program = thisBuild
-		const remedy = "Stop all nodes and start them on this release, or first upgrade them one by one to v0.15.0"
-		wantExit(t, n.StartRefused("--join", c.Nodes[1].Peer()), 1, "runs only beside v0.15.0 or later", remedy)
+		const remedy = "Stop all nodes and start them on this release, or first upgrade them one by one to v0.16.0"
+		wantExit(t, n.StartRefused("--join", c.Nodes[1].Peer()), 1, "runs only beside v0.16.0 or later", remedy)
 		o := n.StartRefused()
 		wantExit(t, o, 1, remedy)
 		names := func(other *floetest.Node) bool {
@@ -152,12 +152,12 @@ func TestTooOldVoterHaltsAtTheRaiseAndCatchesUpAfterItsUpgrade(t *testing.T) {
 	})
 }
 
-// startHeldCluster returns a cluster whose third voter has stopped on v0.14.0. That keeps the others, which run v0.15.0,
-// at cluster version 11. There are five voters, so that the first stays the leader while another restarts.
+// startHeldCluster returns a cluster whose third voter has stopped on v0.15.0. That keeps the others, which run v0.16.0,
+// at cluster version 12. There are five voters, so that the first stays the leader while another restarts.
 func startHeldCluster(t *testing.T) *floetest.Cluster {
 	t.Helper()
-	next := buildRelease(t, "v0.15.0")
-	c := startClusterOf(t, buildRelease(t, "v0.14.0"))
+	next := buildRelease(t, "v0.16.0")
+	c := startClusterOf(t, buildRelease(t, "v0.15.0"))
 	c.Nodes[0].Must("create", "before")
 	for _, n := range c.Nodes[:2] {
 		restartOn(c, n, next)
@@ -171,7 +171,7 @@ func startHeldCluster(t *testing.T) *floetest.Cluster {
 	c.WaitVoters(5)
 
 	makeLeader(c, c.Nodes[0])
-	awaitVersion(fsm.Version11, c.Nodes...)
+	awaitVersion(fsm.Version12, c.Nodes...)
 	c.Nodes[2].Stop()
 	return c
 }
@@ -181,7 +181,7 @@ func TestUpgradedFollowerNamesTheDeadVoterThatHoldsTheVersionBack(t *testing.T) 
 	for name, remedy := range map[string]func(t *testing.T, c *floetest.Cluster){
 		"remove": func(_ *testing.T, c *floetest.Cluster) { c.Nodes[1].Must("remove", "n3") },
 		"upgrade": func(t *testing.T, c *floetest.Cluster) {
-			c.Nodes[2].Program = buildRelease(t, "v0.15.0")
+			c.Nodes[2].Program = buildRelease(t, "v0.16.0")
 			c.Nodes[2].Start("--join", c.Peers())
 		},
 	} {
@@ -191,8 +191,8 @@ func TestUpgradedFollowerNamesTheDeadVoterThatHoldsTheVersionBack(t *testing.T) 
 			upgraded.Stop()
 			upgraded.Program = thisBuild
 			upgraded.Start("--join", leader.Peer())
-			const advice = "voter n3 last ran a release before v0.15.0 and holds the cluster at version 11; " +
-				"start it on v0.15.0 or, if it is permanently lost, run floe remove n3"
+			const advice = "voter n3 last ran a release before v0.16.0 and holds the cluster at version 12; " +
+				"start it on v0.16.0 or, if it is permanently lost, run floe remove n3"
 			awaitProblem(upgraded, advice)
 			for _, o := range []floetest.Output{upgraded.Floe("ready", "--timeout", "2s"), leader.Floe("transfer", upgraded.ID)} {
 				if o.Exit == 0 || !strings.Contains(o.Stdout+o.Stderr, advice) {
@@ -202,7 +202,7 @@ func TestUpgradedFollowerNamesTheDeadVoterThatHoldsTheVersionBack(t *testing.T) 
 
 			remedy(t, c)
 			upgraded.WaitReady()
-			awaitVersion(fsm.Version12, leader, upgraded)
+			awaitVersion(fsm.Version13, leader, upgraded)
 			checkHasTopics(t, upgraded, []string{"before"})
 		})
 	}

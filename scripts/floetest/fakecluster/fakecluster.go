@@ -81,11 +81,7 @@ func (c *Cluster) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Resu
 		return fsm.Result{}, err
 	}
 
-	command := fsm.Command{Op: op, Authority: c.View().AuthorityIn(ctx)}
-	if c.View().ChecksScopes() {
-		command.Scope = fsm.ScopeIn(ctx)
-	}
-	return c.commit(command)
+	return c.commit(fsm.Command{Op: op, Authority: c.View().AuthorityIn(ctx), Scope: fsm.ScopeIn(ctx)})
 }
 
 // ProposeEach proposes only the first of ops, as a real cluster may.

@@ -81,7 +81,7 @@ type TopicTraffic struct {
 	// outside the cluster, or as RMR messages.
 	Published uint64 `json:"published"`
 	Arrived   uint64 `json:"arrived"`
-	// Linked is set in [Top] if that has CountsLinked. It counts the events that came over links within the cluster. For a
+	// Linked is set only in [Top]. It counts the events that came over links within the cluster. For a
 	// caller with a grant, it covers only the existing links from topics that the caller may see.
 	Linked uint64 `json:"linked,omitempty"`
 	// Offered, Delivered, Dropped and Queued are summed over subscribers and links that leave the cluster, including
@@ -143,7 +143,7 @@ type Top struct {
 	Topics []TopicTraffic `json:"topics"`
 	// Truncated is set if Topics may omit a topic that has had events. Otherwise the counters of any other topic are 0.
 	Truncated bool `json:"truncated,omitempty"`
-	// CountsLinked is set if all of Nodes count what a topic receives over links. Otherwise Linked is unknown for all topics.
+	// CountsLinked is always true: all of Nodes count what a topic receives over links.
 	CountsLinked bool `json:"counts_linked,omitempty"`
 	// Wide is set if the request has asked for more topics.
 	Wide bool `json:"wide,omitempty"`

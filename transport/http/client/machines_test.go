@@ -255,7 +255,7 @@ func (m *machine) openStream(ctx context.Context, id string) (native.Stream, err
 	up, down := make(chan []byte, 1024), make(chan []byte, 1024)
 	s.running.Go(func() {
 		defer abort()
-		events.Serve(life, native.Reader{Node: m.node.Name, ReadsLinked: true}, &peerStream{life, abort, up, down, m, other})
+		events.Serve(life, m.node.Name, &peerStream{life, abort, up, down, m, other})
 	})
 	return &peerStream{life, abort, down, up, m, other}, nil
 }

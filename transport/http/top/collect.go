@@ -49,11 +49,7 @@ func Collect(ctx context.Context, nodes Nodes, p *access.Permissions, query Quer
 		sums.complete(ctx, nodes, query.Grant, reports)
 	}
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
-		t := sums[name].TopicTraffic
-		if !out.CountsLinked {
-			t.Linked = 0 // the part of some nodes would pass for the sum
-		}
-		out.Topics = append(out.Topics, t)
+		out.Topics = append(out.Topics, sums[name].TopicTraffic)
 	}
 	out.Endpoints, out.Routes = sumEndpoints(reports), sumRoutes(reports)
 	return out
@@ -66,7 +62,6 @@ func addTotals(out *api.Top, r Report) {
 	out.Subjects.Published += r.Subjects.Published
 	out.Subjects.Counts = sum(out.Subjects.Counts, r.Subjects.Counts)
 	out.Truncated = out.Truncated || r.Truncated
-	out.CountsLinked = out.CountsLinked && r.CountsLinked
 }
 
 // topicSums holds the sums over the nodes, by topic name.

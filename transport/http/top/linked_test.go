@@ -63,12 +63,3 @@ func TestAGrantLearnsNothingOfALinkFromAHiddenTopic(t *testing.T) {
 	}
 	check(t, "responses", response(50), response(0))
 }
-
-func TestLinkedIsUnknownIfANodeDoesNotCountIt(t *testing.T) {
-	current := top.Report{CountsLinked: true, Topics: []top.Topic{{TopicTraffic: api.TopicTraffic{Name: "a", Linked: 5}}}}
-	for _, nodes := range []fixed{{"n1": current, "n2": {}}, {"n1": {}, "n2": current}} {
-		got := top.Collect(t.Context(), nodes, nil, top.Query{})
-		check(t, "CountsLinked", got.CountsLinked, false)
-		check(t, "topics", got.Topics, []api.TopicTraffic{{Name: "a"}})
-	}
-}

@@ -53,10 +53,8 @@ type Report struct {
 	Published uint64             `json:"published,omitempty"`
 	Subjects  api.SubjectTraffic `json:"subjects,omitzero"`
 	Truncated bool               `json:"truncated,omitempty"`
-	// CountsLinked is false in the report of a node of v0.15.0, whose topics lack Linked.
+	// CountsLinked is always set. Without it, a node of v0.16.0 takes Linked for unknown.
 	CountsLinked bool `json:"counts_linked,omitempty"`
-	// FollowsQuery is always set. A node of v0.15.0 filters a report without it, and asks its sender for no more.
-	FollowsQuery bool `json:"follows_query,omitempty"`
 }
 
 // Topic holds one node's counters of a topic.
@@ -102,7 +100,7 @@ func (s Source) Report(q Query) Report {
 		permissions = q.Grant.Permissions()
 	}
 
-	out := Report{FollowsQuery: true, CountsLinked: true}
+	out := Report{CountsLinked: true}
 	var listed []rank
 	if len(q.Only) == 0 {
 		listed = s.choose(permissions, q, &out)

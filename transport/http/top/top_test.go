@@ -319,7 +319,7 @@ func TestAGrantSeesOnlyItsTopicsAndLinks(t *testing.T) {
 func TestReportTellsANodeOfTheLastReleaseThatItFollowsTheQuery(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		reports := newCluster(t, 1, "n1").Reports(t.Context(), map[string]top.Query{"n1": {}})
-		check(t, "FollowsQuery", reports["n1"].FollowsQuery, true)
+		check(t, "CountsLinked", reports["n1"].CountsLinked, true)
 	})
 }
 
@@ -397,7 +397,7 @@ func (f fixed) Reports(context.Context, map[string]top.Query) map[string]top.Rep
 func TestCollectSumsEveryCounter(t *testing.T) {
 	report := func(n uint64, dead bool, links ...api.LinkTraffic) top.Report {
 		counts := api.Counts{Offered: n, Delivered: 2 * n, Dropped: 3 * n, Queued: 4 * n}
-		return top.Report{FollowsQuery: true, CountsLinked: true, Events: counts, Messages: counts, Published: n,
+		return top.Report{CountsLinked: true, Events: counts, Messages: counts, Published: n,
 			Subjects:  api.SubjectTraffic{Published: n, Counts: counts},
 			Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: counts, Dead: dead}, {Name: "y:1"}},
 			Routes:    []api.RouteTraffic{{MType: 7, Messages: n}},

@@ -26,7 +26,7 @@ const queryLength = 6000; // nginx refuses a request line over 8 KiB
 const views = ['topics', 'clients', 'routes', 'apps', 'nodes', 'access', 'history'];
 
 const page = {
-  rates: new Rates((name) => page.topics.model.into(name).some((l) => !l.cluster)),
+  rates: new Rates(),
   failedCounts: new FailedCounts(),
   editing: false,
   view: 'topics',

@@ -39,9 +39,7 @@ class Counters {
 }
 
 export class Rates {
-  // isTarget reports whether a link within the cluster leads to a topic.
-  constructor(isTarget) {
-    this.isTarget = isTarget;
+  constructor() {
     this.topics = new Map(); // by name: the listed counters, and their rates
     this.endpoints = new Map(); // by name
     this.ranks = new Map(); // by name; see rank
@@ -82,10 +80,10 @@ export class Rates {
   }
 
   figures(name, counters) {
-    const pace = (count) => this.pace((c) => c.topic(name) && count(c.topic(name), c));
-    const linked = (t, c) => c.top.counts_linked || !this.isTarget(name) ? t.linked ?? 0 : undefined;
+    const pace = (count) => this.pace((c) => c.topic(name) && count(c.topic(name)));
+    const linked = (t) => t.linked ?? 0;
     return {
-      ...counters, failing: unreachable(counters), linked: this.now && linked(counters, this.now), over: pace(linked),
+      ...counters, failing: unreachable(counters), linked: this.now && linked(counters), over: pace(linked),
       rate: pace((t) => t.published + t.arrived), out: pace((t) => t.delivered), lost: pace((t) => t.dropped),
     };
   }

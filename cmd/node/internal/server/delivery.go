@@ -140,7 +140,7 @@ type hello struct {
 	Node    string `json:"node"`
 	Cluster string `json:"cluster"`
 	To      string `json:"to,omitempty"`
-	// ReadsLinked is false for a node of v0.15.0; see [native.Reader].
+	// ReadsLinked is always set. Without it, a node of v0.16.0 does not mark the events that came over a link.
 	ReadsLinked bool `json:"linked,omitempty"`
 }
 
@@ -193,7 +193,7 @@ func (n *Node) serveEvents(ctx context.Context, h hello, s *wire.Stream) error {
 	if s.Name() == valueStream {
 		return n.values.Serve(ctx, s)
 	}
-	return n.native.Serve(ctx, native.Reader{Node: h.Node, ReadsLinked: h.ReadsLinked}, s)
+	return n.native.Serve(ctx, h.Node, s)
 }
 
 var errNoAddress = errors.New("the node's address is unknown")

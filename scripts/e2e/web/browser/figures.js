@@ -37,7 +37,6 @@ exports.linkedRates = async (visit) => {
   await page.getByLabel('Search topics').fill('behind');
   await matches(page, '#topic-list .row', /^behind$/); // an event crosses only one link
 
-  await linkedRatesAreUnknownBesideAnOlderNode(page);
   assert.deepEqual(await page.evaluate(ratesAroundClicks),
     { shown: [100, 100, 100, 100, 100], charted: [100, 100], published: 500 });
   assert.deepEqual(await page.evaluate(leadersOverTime),
@@ -63,25 +62,10 @@ async function zoomOutlastsANewDrawing(page) {
   assert.notEqual((await view()).zoom, '3.00');
 }
 
-/** @param {Page} page */
-async function linkedRatesAreUnknownBesideAnOlderNode(page) {
-  await page.route(/\/v1\/top(\?|$)/, async (route) => {
-    const top = await (await route.fetch()).json();
-    delete top.counts_linked;
-    for (const topic of top.topics) delete topic.linked;
-    await route.fulfill({ json: top });
-  });
-  await holds(page, '#detail-head', 'Over linksunknown');
-  await page.getByLabel('Search topics').fill('floor');
-  await matches(page, '#topic-list .row', /^floor–$/);
-  await page.getByLabel('Search topics').fill('fan');
-  await matches(page, '#topic-list .row', /^fan\d+\/s$/); // no link leads to it
-}
-
 /** Runs in the page. A topic gets a batch of 100 events each second, and clicks add polls between the regular ones. */
 async function ratesAroundClicks() {
   const { Rates } = await import(`${location.origin}/web/rates.js`);
-  const rates = new Rates(() => false);
+  const rates = new Rates();
   const shown = [0, 2000, 2350, 2700, 4000, 4400].map((at) => {
     const published = 100 * Math.floor((at + 700) / 1000);
     const topics = [{ name: 'a', published, arrived: 0, delivered: 0, dropped: 0, queued: 0 }];
@@ -96,7 +80,7 @@ async function ratesAroundClicks() {
 async function leadersOverTime() {
   const { Rates } = await import(`${location.origin}/web/rates.js`);
   const leaders = (/** @type {(poll: number) => number[]} */ eventsUpTo) => {
-    const rates = new Rates(() => false), totals = [0, 0];
+    const rates = new Rates(), totals = [0, 0];
     let first = '';
     for (let poll = 0; poll <= 10; poll++) {
       const topics = ['x', 'y'].map((name, i) => ({ name, published: totals[i] += eventsUpTo(poll)[i], arrived: 0 }));

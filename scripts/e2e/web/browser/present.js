@@ -152,7 +152,7 @@ async function ratesOfResponses() {
   const topic = (/** @type {string} */ name, /** @type {number} */ n) =>
     ({ name, published: 2 * n, arrived: 0, delivered: 0, dropped: 0, links: [{ to: 'sink', forwarded: 2 * n }] });
   const after = (/** @type {object[]} */ ...responses) => {
-    const rates = new Rates(() => false);
+    const rates = new Rates();
     responses.forEach((top, i) => rates.take({ nodes: ['n1'], topics: [], ...top }, undefined, 2000 * i));
     return rates;
   };

@@ -271,21 +271,6 @@ func TestExportKeepsSliceApartFromItsOtherFiles(t *testing.T) {
 	}
 }
 
-func TestSliceThatOlderNodesCannotReadWaitsForTheClusterVersion(t *testing.T) {
-	group := apitest.EmptyGroup()
-	group.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version12})
-	w := newFixture(t, func(c *floehttp.Config) { c.Cluster = group })
-	w.group = group
-
-	const text = "#if 1 + 1\n" + anOperation + "\n#endif"
-	const want = "A.ice:1: arithmetic in a condition needs cluster version 13"
-	w.refusesSlice(t, loadOf(text), api.Version, want)
-	w.refuses(t, apitest.Files("s", "slice load A.ice", "slice/A.ice", text), want)
-
-	group.Must(fsm.RaiseVersion{Version: fsm.Version13})
-	w.loadSlice(t, loadOf(text))
-}
-
 func TestSliceLoadWarnsOfASharedCompactIDAndOfTheVersionOfIce(t *testing.T) {
 	done := newFixture(t).loadSlice(t, loadOf(anOperation+"class A(1) {}\n#if __ICE_VERSION__ >= 30800\nclass B(1) {}\n#endif"))
 	if len(done.Warnings) != 2 || !strings.Contains(done.Warnings[0], "converted: 1;") || !strings.Contains(done.Warnings[1], "Ice 3.7") {

@@ -14,7 +14,6 @@ import (
 	"floe/routing"
 	"floe/topics/access"
 	"floe/transport/http/api"
-	"floe/transport/slice"
 )
 
 // An undo file has the line undoMagic followed by the cluster id, then one encoded command per line in base64, and then
@@ -70,14 +69,6 @@ type Simulation struct {
 // Simulate tries ops as one batch, and changes nothing. The error is their refusal.
 func Simulate(v *fsm.View, ops []fsm.Op) (Simulation, error) {
 	s := Simulation{batch: fsm.Batch{Ops: ops}, before: v}
-	for _, op := range ops {
-		if load, ok := op.(fsm.SetSlice); ok { // the state machine does not parse it
-			if err := slice.CheckVersion((*fsm.Slice)(&load), v.Version); err != nil {
-				return s, err
-			}
-		}
-	}
-
 	after, change, err := v.Simulate(s.batch)
 	if err != nil {
 		return s, withoutPart(err)

@@ -131,7 +131,7 @@ func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) erro
 		set, err = to.SetPolicy(ctx, http.PolicyToAPI(p))
 		return err
 	}
-	if err := s.RunFlow(c, s.RequestFlow(c, request, policyDiff(old, previewPolicy(ctx, s, c, p))...)); err != nil || c.DryRun() {
+	if err := s.RunFlow(c, s.RequestFlow(c, request, policyDiff(old, p)...)); err != nil || c.DryRun() {
 		return err
 	}
 	reportPolicy(ctx, s, old, http.PolicyFromAPI(set))
@@ -139,20 +139,6 @@ func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) erro
 		s.PrintWarnings([]string{set.Warning})
 	}
 	return s.Print(set, func() {})
-}
-
-// previewPolicy returns a policy as the cluster would store it, if the command shows a plan.
-func previewPolicy(ctx context.Context, s *command.Session, c *command.Call, p fsm.Policy) fsm.Policy {
-	showsPlan := c.DryRun() || s.Asks(c)
-	if !showsPlan || !p.Unlimited() {
-		return p
-	}
-
-	status, err := s.Client.Status(ctx)
-	if err != nil {
-		return p // the plan reports any error
-	}
-	return p.StoredAt(status.ClusterVersion)
 }
 
 // reportPolicy describes a change of a policy on stderr. old is zero if the pattern had none.

@@ -36,13 +36,13 @@ func printNodes(s *command.Session, st api.Status) {
 	w := s.Columns("ID\tADDRESS\tROLE\tVOTER\tVERSION\tAPPLIED\tLAG\tCONTACT\tDISK FREE\tCONNS\tQUEUED\tDROPPED")
 	for _, n := range st.Nodes {
 		console.Fprintf(w, "%s\t%s\t%s\t%t\t%s\t%s\n",
-			n.ID, n.Address, member.RoleText(n.Role, n.Draining), voters[n.ID], n.Version, console.Verbatim(statsText(n)))
+			n.ID, n.Address, member.RoleText(n.Role, n.Draining), voters[n.ID], n.Version, console.Verbatim(statsText(n, st.CountersHidden)))
 	}
 	_ = w.Flush()
 }
 
 // statsText formats the columns that are known only if the node responded.
-func statsText(n api.NodeReport) string {
+func statsText(n api.NodeReport, countersHidden bool) string {
 	if !n.Answers {
 		return "-\t-\t-\t-\t-\t-\t-"
 	}
@@ -55,16 +55,12 @@ func statsText(n api.NodeReport) string {
 		connections += c
 	}
 	counters := "-\t-"
-	if hasCounters(n) {
+	if !countersHidden {
 		counters = fmt.Sprintf("%d\t%d", n.Events.Queued+n.Messages.Queued, n.Events.Dropped+n.Messages.Dropped)
 	}
 	return fmt.Sprintf("%d\t%d\t%s\t%s\t%d\t%s",
 		n.AppliedIndex, n.Lag, contact, humanize.IBytes(n.DiskFree), connections, counters)
 }
-
-// hasCounters reports whether a node's counters and backlogs are known. A grant hides them. Nodes of v0.15.0 do not set
-// CountersHidden, but every release leaves the queues out.
-func hasCounters(n api.NodeReport) bool { return n.Queues != nil }
 
 const (
 	// largeCluster is the number of nodes above which status summarizes.
@@ -108,7 +104,7 @@ func briefStatus(st api.Status) (brief api.Status, rest string) {
 	}
 	if healthy > 0 {
 		counters := ""
-		if slices.ContainsFunc(st.Nodes, hasCounters) {
+		if !st.CountersHidden {
 			counters = fmt.Sprintf(", %d queued, %d dropped", queued, dropped)
 		}
 		parts = append(parts, fmt.Sprintf("%d healthy (%s; lag up to %d%s)",

@@ -16,7 +16,6 @@ func TestStatusOfALargeClusterFitsAScreen(t *testing.T) {
 		st := api.Status{Node: "n40"}
 		for i := range nodes {
 			n := api.NodeReport{ID: fmt.Sprint("n", i), Role: "non-voter", Answers: true, Version: "v1", Lag: uint64(i % 5), Events: api.Counts{Dropped: 2}}
-			n.Queues = &api.Queues{}
 			if i >= nodes-down {
 				n.Role, n.Answers = "unreachable", false
 				st.Problems = append(st.Problems, "node "+n.ID+" can't be reached")
@@ -51,16 +50,16 @@ func TestStatusPrintsNoZeroForAHiddenCounter(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		nodes  int
-		queues *api.Queues
+		hidden bool
 		want   string
 	}{
-		{name: "idle", nodes: 1, queues: &api.Queues{}, want: "0 B 0 0 0"},
-		{name: "hidden", nodes: 1, want: "0 B 0 - -"},
-		{name: "hidden in a summary", nodes: 60, want: "60 healthy (v1; lag up to 0); see floe status --all"},
+		{name: "idle", nodes: 1, want: "0 B 0 0 0"},
+		{name: "hidden", nodes: 1, hidden: true, want: "0 B 0 - -"},
+		{name: "hidden in a summary", nodes: 60, hidden: true, want: "60 healthy (v1; lag up to 0); see floe status --all"},
 	} {
-		var st api.Status
+		st := api.Status{CountersHidden: c.hidden}
 		for i := range c.nodes {
-			st.Nodes = append(st.Nodes, api.NodeReport{ID: fmt.Sprint("n", i), Role: "non-voter", Answers: true, Version: "v1", Queues: c.queues})
+			st.Nodes = append(st.Nodes, api.NodeReport{ID: fmt.Sprint("n", i), Role: "non-voter", Answers: true, Version: "v1"})
 		}
 		st.Node = "other"
 

@@ -83,8 +83,8 @@ func TestSingleSampleHasARateForEachOfManyTopics(t *testing.T) {
 }
 
 func TestTopicWithAnUnknownRateComesBeforeIdleOnes(t *testing.T) {
-	was := api.Top{CountsLinked: true, Truncated: true, Topics: []api.TopicTraffic{{Name: "busy"}, {Name: "idle", Published: 1}}}
-	now := api.Top{CountsLinked: true, Topics: []api.TopicTraffic{{Name: "busy", Published: 1}, {Name: "idle", Published: 1}, {Name: "woken", Published: 9}}}
+	was := api.Top{Truncated: true, Topics: []api.TopicTraffic{{Name: "busy"}, {Name: "idle", Published: 1}}}
+	now := api.Top{Topics: []api.TopicTraffic{{Name: "busy", Published: 1}, {Name: "idle", Published: 1}, {Name: "woken", Published: 9}}}
 	if got := ratesOf(was, now, time.Minute).Topics; got[0].Name != "busy" || got[1].Name != "woken" {
 		t.Errorf("got %+v", got)
 	}

@@ -63,7 +63,7 @@ func (r *topRates) addTopics(prev, now api.Top, between span) {
 	for _, t := range now.Topics {
 		was, listed := topics[t.Name]
 		i := between.onlyIf((listed || !prev.Truncated) && !was.Partial && !t.Partial)
-		linked := i.onlyIf(prev.CountsLinked && now.CountsLinked).rate(was.Linked, t.Linked)
+		linked := i.rate(was.Linked, t.Linked)
 		r.Topics = append(r.Topics, topicRate{
 			Name: t.Name, Published: i.rate(was.Published, t.Published), Arrived: i.rate(was.Arrived, t.Arrived).plus(linked),
 			Failing: t.Failing, rates: i.rates(was.Counts(), t.Counts()), recent: t.Recent,

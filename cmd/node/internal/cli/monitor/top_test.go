@@ -15,10 +15,10 @@ import (
 var topFields = cmp.AllowUnexported(topicRate{}, subjectRate{}, endpointRate{})
 
 func TestRatesOfComputesAndSortsRates(t *testing.T) {
-	was := api.Top{Nodes: []string{"n1"}, CountsLinked: true, Events: api.Counts{Offered: 10, Delivered: 10}, Messages: api.Counts{Offered: 50},
+	was := api.Top{Nodes: []string{"n1"}, Events: api.Counts{Offered: 10, Delivered: 10}, Messages: api.Counts{Offered: 50},
 		Topics:    []api.TopicTraffic{{Name: "A", Published: 4, Links: []api.LinkTraffic{{To: "B", Forwarded: 4}}}},
 		Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: api.Counts{Offered: 7}}}, Routes: []api.RouteTraffic{{MType: 7, SubID: -1, Messages: 10}}}
-	now := api.Top{Nodes: []string{"n1"}, CountsLinked: true, Events: api.Counts{Offered: 30, Delivered: 20, Queued: 10}, Messages: api.Counts{Offered: 20},
+	now := api.Top{Nodes: []string{"n1"}, Events: api.Counts{Offered: 30, Delivered: 20, Queued: 10}, Messages: api.Counts{Offered: 20},
 		Topics:    []api.TopicTraffic{{Name: "A", Published: 8, Offered: 2, Links: []api.LinkTraffic{{To: "B", Forwarded: 8}, {To: "C", Forwarded: 20}}}, {Name: "B", Published: 100, Linked: 4}},
 		Endpoints: []api.EndpointTraffic{{Name: "w:1"}, {Name: "x:1", Counts: api.Counts{Offered: 9, Dropped: 2}, Dead: true}},
 		Routes:    []api.RouteTraffic{{MType: 7, SubID: -1, Messages: 14}, {MType: 7, SubID: 3, Messages: 6}}}
@@ -78,7 +78,7 @@ func TestARateIsUnknownUnlessBothSamplesHaveTheSameSum(t *testing.T) {
 }
 
 func TestTopicsAreRankedByWhatIsPublishedOrArrivesFromUnlistedTopics(t *testing.T) {
-	was := api.Top{Truncated: true, CountsLinked: true, Topics: []api.TopicTraffic{{Name: "all"}, {Name: "fanned"}, {Name: "own"}}}
+	was := api.Top{Truncated: true, Topics: []api.TopicTraffic{{Name: "all"}, {Name: "fanned"}, {Name: "own"}}}
 	now := was
 	now.Topics = []api.TopicTraffic{
 		{Name: "all", Arrived: 10, Linked: 1990}, {Name: "fanned", Published: 100, Offered: 9000}, {Name: "own", Published: 1500},
@@ -90,22 +90,10 @@ func TestTopicsAreRankedByWhatIsPublishedOrArrivesFromUnlistedTopics(t *testing.
 	}
 }
 
-func TestArrivalsAreUnknownUnlessBothSamplesCountLinkedEvents(t *testing.T) {
-	for _, row := range []struct{ was, now bool }{{was: true}, {now: true}, {}} {
-		now := api.Top{CountsLinked: row.now, Topics: []api.TopicTraffic{{Name: "own", Published: 5, Recent: 15}, {Name: "target", Recent: 90}}}
-		got := ratesOf(api.Top{CountsLinked: row.was}, now, time.Second).Topics
-
-		want := []topicRate{{Name: "target", Arrived: unknown, recent: 90}, {Name: "own", Published: 5, Arrived: unknown, recent: 15}}
-		if diff := cmp.Diff(want, got, topFields); diff != "" {
-			t.Errorf("%+v (-want +got):\n%s", row, diff)
-		}
-	}
-}
-
 func TestRowsWithUnknownRatesComeBeforeIdleOnes(t *testing.T) {
-	was := api.Top{Truncated: true, CountsLinked: true, Topics: []api.TopicTraffic{{Name: "a"}, {Name: "b"}, {Name: "fast"}},
+	was := api.Top{Truncated: true, Topics: []api.TopicTraffic{{Name: "a"}, {Name: "b"}, {Name: "fast"}},
 		Endpoints: make([]api.EndpointTraffic, api.TopLimit), Routes: make([]api.RouteTraffic, api.TopLimit)}
-	now := api.Top{CountsLinked: true, Topics: []api.TopicTraffic{{Name: "a"}, {Name: "b"}, {Name: "fast", Published: 30}, {Name: "new", Published: 900, Recent: 60}},
+	now := api.Top{Topics: []api.TopicTraffic{{Name: "a"}, {Name: "b"}, {Name: "fast", Published: 30}, {Name: "new", Published: 900, Recent: 60}},
 		Endpoints: []api.EndpointTraffic{{}, {Name: "new:1"}}, Routes: []api.RouteTraffic{{}, {MType: 7}}}
 	got := ratesOf(was, now, time.Second)
 
