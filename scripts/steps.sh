@@ -18,6 +18,10 @@ touch "$records/durations" "$records/skipped"
 # compilation, in whichever directory the tree is. Only the race detector needs a second one.
 use_release_flags() { export GOFLAGS="$GOFLAGS -trimpath" CGO_ENABLED=0; }
 
+# use_quick_compiler saves over a third of the compiler's CPU time, and leaves the machine code as it is. The compiler
+# writes no debug information, collects garbage less often, and uses one thread, because packages compile side by side.
+use_quick_compiler() { export GOFLAGS="$GOFLAGS '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC=400'"; }
+
 # step COMMAND runs a function and prints how long it took.
 step() {
     local begun=$SECONDS

@@ -1,10 +1,18 @@
 package main
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
+	"go/ast"
+	"go/importer"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -42,29 +50,68 @@ func TestPlantedPatchesApply(t *testing.T) {
 	if all, _ := filepath.Glob("scripts/suite/planted/*.patch"); len(all) != len(patches) {
 		t.Errorf("patches %v, want %v", all, patches)
 	}
-	// The server is patched separately, so that the many packages between it and the others need no new build.
-	ofServer := func(patch string) bool {
-		return strings.Contains(patch, "/problem-") || strings.Contains(patch, "/relay-") || strings.Contains(patch, "/address-")
+	patched := map[string]string{}
+	for _, patch := range patches {
+		if err := applyPatch(patch, filepath.Join(t.TempDir(), "patched.go"), patched); err != nil {
+			t.Fatalf("%s: %v", patch, err)
+		}
 	}
-	ofOthers := func(patch string) bool { return !ofServer(patch) }
-	buildPatched(t, slices.DeleteFunc(slices.Clone(patches), ofServer), "./cluster", "./transport/nats")
-	buildPatched(t, slices.DeleteFunc(patches, ofOthers), "./cmd/node/internal/server")
+	if !testing.Short() {
+		checkTypes(t, patched)
+	}
 }
 
-// buildPatched compiles packages that import every patched one.
-func buildPatched(t *testing.T, patches []string, packages ...string) {
-	t.Helper()
-	overlay, err := writeOverlay(t.TempDir(), patches...)
+// checkTypes checks each package with a patched file against the compiled packages that it imports. A build would also compile
+// every package between those.
+func checkTypes(t *testing.T, patched map[string]string) {
+	out, err := exec.Command("go", "list", "-deps", "-export", "-json=ImportPath,Export,GoFiles", "./cmd/node").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if testing.Short() {
-		return
+	exports := map[string]string{}
+	fset := token.NewFileSet()
+	config := types.Config{
+		Importer: importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }),
+		Error:    func(err error) { t.Errorf("the patched code does not compile: %v", err) },
 	}
-	build := exec.Command("go", append([]string{"build", "-overlay", overlay}, packages...)...)
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Errorf("the patched code does not compile: %v\n%s", err, out)
+
+	checked := 0
+	for list := json.NewDecoder(bytes.NewReader(out)); list.More(); { // each package follows its imports
+		var p struct {
+			ImportPath, Export string
+			GoFiles            []string
+		}
+		if err := list.Decode(&p); err != nil {
+			t.Fatal(err)
+		}
+		exports[p.ImportPath] = p.Export
+
+		before := checked
+		for i, name := range p.GoFiles {
+			p.GoFiles[i] = filepath.Join(strings.TrimPrefix(p.ImportPath, "floe/"), name)
+			if replacement, found := patched[p.GoFiles[i]]; found {
+				p.GoFiles[i] = replacement
+				checked++
+			}
+		}
+		if checked > before {
+			_, _ = config.Check(p.ImportPath, fset, parseFiles(t, fset, p.GoFiles), nil) // see config.Error
+		}
 	}
+	if checked != len(patched) {
+		t.Errorf("only %d of the %d patched files are part of floe", checked, len(patched))
+	}
+}
+
+func parseFiles(t *testing.T, fset *token.FileSet, paths []string) (files []*ast.File) {
+	for _, path := range paths {
+		file, err := parser.ParseFile(fset, path, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, file)
+	}
+	return files
 }
 
 func TestHunkMustMatchOnce(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 	"floe/transport/native"
@@ -94,6 +95,7 @@ func TestCallsSurviveOneFailedMachine(t *testing.T) {
 					}
 					s := drawScenario(random, call.name, fault, when)
 					memnet.Run(t, call.name+" "+fault+" "+when, func(t *testing.T) {
+						virtual.SampleForRace(t)
 						t.Logf("%+v", s)
 						call.run(startTrial(t, s))
 					})

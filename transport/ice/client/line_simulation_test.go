@@ -11,6 +11,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
@@ -55,6 +56,7 @@ func TestSimulatedLines(t *testing.T) {
 }
 
 func simulateLine(t *testing.T, c lineCase) {
+	virtual.SampleForRace(t)
 	t.Logf("%+v", c)
 	r := startLine(t, c)
 	delay := c.longestDelay(steadyLoad)
