@@ -127,7 +127,7 @@ func TestOldStateIsNotServedUntilALeaderHasRaisedIt(t *testing.T) {
 			"Propose":       second(follower.Propose(t.Context(), create("a"), "test")),
 			"ProposeInTerm": second(leader.ProposeInTerm(t.Context(), leader.Term(), create("a"), "test")),
 		} {
-			if !errors.As(err, new(*cluster.NoQuorum)) || !strings.Contains(err.Error(), "cluster version 11") {
+			if !errors.As(err, new(*cluster.NoQuorum)) || !strings.Contains(err.Error(), fmt.Sprint("cluster version ", fsm.OldestServed-1)) {
 				t.Errorf("%s: error = %v", name, err)
 			}
 		}
@@ -172,7 +172,7 @@ func TestFollowerNamesTheVoterThatHoldsAnOldStateBack(t *testing.T) {
 				"Ready":    fmt.Sprint(follower.Ready()),
 				"Propose":  fmt.Sprint(second(follower.Propose(t.Context(), create("a"), "test"))),
 			} {
-				if strings.Contains(text, "floe remove "+other) != row.named || !strings.Contains(text, "version 11") {
+				if strings.Contains(text, "floe remove "+other) != row.named || !strings.Contains(text, fmt.Sprint("version ", fsm.OldestServed-1)) {
 					t.Errorf("%s: %s: %s", name, source, text)
 				}
 			}
@@ -198,7 +198,7 @@ func TestOpOfAHigherVersionNeverReachesTheLog(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := idleAt(t, fsm.OldestServed)
 		leader := c.Leader()
-		op := fsm.SetSlice{Files: []fsm.SliceFile{{Name: "A.ice", Text: strings.Repeat(" ", fsm.MaxSliceBytes)}}} // needs version 13
+		op := fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Latest: true, Key: "id"}} // needs version 14
 		before := leader.Figures().LastIndex
 		_, each := c.Follower().ProposeEach(t.Context(), []fsm.Op{op, op}, "test")
 		for name, err := range map[string]error{

@@ -62,6 +62,7 @@ const (
 	formatFence11 = 7
 	formatFence12 = 8
 	formatFence13 = 9
+	formatFence14 = 10
 )
 
 // MaxCommand is the largest encoded command, in bytes.
@@ -174,7 +175,9 @@ func formatOf(op Op) byte {
 		return format
 	}
 	switch {
-	case version >= Version13:
+	case version >= Version14:
+		return formatFence14
+	case version == Version13:
 		return formatFence13
 	case version == Version12:
 		return formatFence12
@@ -198,7 +201,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		return nil, fmt.Errorf("invalid size of %d bytes", len(b))
 	}
 	switch b[0] {
-	case formatMsgpack, formatFence7, formatFence8, formatFence9, formatFence10, formatFence11, formatFence12, formatFence13:
+	case formatMsgpack, formatFence7, formatFence8, formatFence9, formatFence10, formatFence11, formatFence12, formatFence13, formatFence14:
 		return b[1:], nil
 	case formatSnappy:
 		if n, err := snappy.DecodedLen(b[1:]); err == nil && n >= MaxCommand {
@@ -206,7 +209,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		}
 		return snappy.Decode(nil, b[1:])
 	}
-	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence13)
+	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence14)
 }
 
 func encodeOp(enc *codec.Encoder, op Op) error {

@@ -59,6 +59,7 @@ func golden() map[string]fsm.Command {
 		"add-group":           fsm.AddGroup{Topic: "orders", Name: "billing"},
 		"set-group":           fsm.SetGroup{Topic: "orders", Name: "billing", Prefetch: 8},
 		"set-policy-receipts": fsm.SetPolicy{Policy: fsm.Policy{Pattern: "orders.>", Durable: true, Receipts: true}},
+		"set-policy-key":      fsm.SetPolicy{Policy: fsm.Policy{Pattern: "plant.>", Latest: true, Key: "point.id"}},
 		"set-policy-latest":   fsm.SetPolicy{Policy: fsm.Policy{Pattern: "robot.>", Latest: true}},
 		"commit-restore-11":   fsm.CommitRestore{Restore: 9, Parts: 1, Groups: true, Version11: true},
 		"drop-group":          fsm.DropGroup{Topic: "orders", Name: "billing"},
@@ -187,7 +188,7 @@ func TestDecodeCommandRejectsMalformedInput(t *testing.T) {
 	}
 	for name, b := range map[string][]byte{
 		"empty":          nil,
-		"other format":   append([]byte{10}, good[1:]...),
+		"other format":   append([]byte{11}, good[1:]...),
 		"cut":            good[:len(good)-1],
 		"trailing bytes": append(bytes.Clone(good), 0),
 		"no Snappy":      {2, 5, 0xff},

@@ -126,7 +126,7 @@ func TestSnapshotReportsEveryIOError(t *testing.T) {
 
 func TestDecodeErrorNamesTheInvalidPartOfACommand(t *testing.T) {
 	for want, b := range map[string][]byte{
-		"unknown format 10":                {10},
+		"unknown format 11":                {11},
 		"invalid size":                     make([]byte, MaxCommand+1),
 		"unknown format 0":                 make([]byte, MaxCommand),
 		"decompressed size":                binary.AppendUvarint([]byte{formatSnappy}, MaxCommand),
@@ -149,8 +149,8 @@ func TestDecodeErrorNamesTheInvalidPartOfACommand(t *testing.T) {
 }
 
 func TestEachVersionFrom7HasFormatsThatOlderReleasesRefuse(t *testing.T) {
-	commands := map[uint32]byte{Version6: 1, Version7: 3, Version8: 4, Version9: 5, Version10: 6, Version11: 7, Version12: 8, Version13: 9}
-	snapshots := map[uint32]uint16{Version6: 1, Version7: 6, Version8: 7, Version9: 8, Version10: 9, Version11: 10, Version12: 11, Version13: 12}
+	commands := map[uint32]byte{Version6: 1, Version7: 3, Version8: 4, Version9: 5, Version10: 6, Version11: 7, Version12: 8, Version13: 9, Version14: 10}
+	snapshots := map[uint32]uint16{Version6: 1, Version7: 6, Version8: 7, Version9: 8, Version10: 9, Version11: 10, Version12: 11, Version13: 12, Version14: 13}
 	for version := uint32(Version6); version <= ProgramVersion; version++ {
 		batch := Batch{Ops: []Op{Init{Version: version}, CreateTopic{Name: "a"}}}
 		for _, op := range []Op{Init{Version: version}, RaiseVersion{version}, batch} {

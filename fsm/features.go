@@ -118,8 +118,14 @@ const (
 	//   - Slice with macro parameters, arithmetic in #if or an unscoped enumerator as a number
 	Version13 = 13
 
+	// Version14 is the cluster version of the release after v0.16.0. It adds:
+	//   - [Policy.Key]
+	//   - the mark of a restored value on the streams of latest values; older nodes ignore it, so it is used before the cluster
+	//     has this version
+	Version14 = 14
+
 	// ProgramVersion is the newest cluster version that this binary supports. A new cluster starts with it.
-	ProgramVersion = Version13
+	ProgramVersion = Version14
 
 	// OldestServed is the oldest cluster version at which a node serves clients. It replays an older state as it is, and
 	// waits until a leader has raised the version. Code outside this package need not consider the versions below it.

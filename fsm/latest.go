@@ -3,24 +3,26 @@ package fsm
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"floe/topics/subject"
 )
 
-// LatestPeriod records since when all topics that match a pattern have had [Policy.Latest] without interruption. It belongs
-// to no single policy, so that a topic keeps its values while one policy replaces another. It needs [Version13].
+// LatestPeriod records since when all topics that match a pattern have had [Policy.Latest] with one [Policy.Key], without
+// interruption. It belongs to no single policy, so that a topic keeps its values while one policy replaces another. It needs [Version13].
 type LatestPeriod struct {
 	Pattern string `codec:"p"`
 	// Since is a logical index.
 	Since uint64 `codec:"s"`
+	Key   string `codec:"y,omitempty"`
 }
 
 // maxLatestPeriods limits the periods that are narrower than any policy. Beyond it, those end, and so do their values.
 const maxLatestPeriods = 4 * maxPolicies
 
-// LatestSince returns the logical index since which a topic has had [Policy.Latest] without interruption, or 0 if it does not
+// LatestSince returns the logical index since which a topic has had [Policy.Latest] with its present key, or 0 if it does not
 // have it. A value is valid only under the result with which it was published, so an absent node brings no cleared one back.
 func (v *View) LatestSince(topic string) (since uint64) {
 	if len(v.LatestPeriods) == 0 {
@@ -37,14 +39,14 @@ func (v *View) LatestSince(topic string) (since uint64) {
 }
 
 // followLatestPolicies brings the periods up to date after a whole command, so the order of a batch does not matter. It refuses
-// a state in which a topic could be durable and have latest values.
+// a state in which a topic could be durable and have latest values, or have two keys.
 func (d *draft) followLatestPolicies(before *View) error {
 	if sameList(d.Policies, before.Policies) {
 		return nil
 	}
 
 	latest := d.latestPolicies()
-	if err := checkNoDurableOverlap(latest, d.Policies, before.Policies); err != nil {
+	if err := checkOverlaps(latest, d.Policies, before.Policies); err != nil {
 		return err
 	}
 	d.LatestPeriods = continuedPeriods(before.LatestPeriods, latest, d.at)
@@ -55,8 +57,8 @@ func (v *View) latestPolicies() []Policy {
 	return filter(v.Policies, func(p *Policy) bool { return p.Latest })
 }
 
-// checkNoDurableOverlap checks the pairs in which at least one policy is not among the former ones.
-func checkNoDurableOverlap(latest, all, former []Policy) error {
+// checkOverlaps checks the pairs in which at least one policy is not among the former ones.
+func checkOverlaps(latest, all, former []Policy) error {
 	if len(latest) == 0 {
 		return nil
 	}
@@ -65,53 +67,55 @@ func checkNoDurableOverlap(latest, all, former []Policy) error {
 	for _, p := range former {
 		known[p] = true
 	}
-	for _, durable := range filter(all, func(p *Policy) bool { return p.Durable }) {
-		isKnown := known[durable]
+	for _, other := range filter(all, func(p *Policy) bool { return p.Durable || p.Key != "" }) {
+		isKnown := known[other]
 		for _, p := range latest {
-			if isKnown && known[p] {
+			if other.Latest && other.Key == p.Key || isKnown && known[p] {
 				continue
 			}
-			if both, overlap := subject.Intersect(p.Pattern, durable.Pattern); overlap {
-				return &Refusal{Kind: ErrPolicy, Name: both, Detail: fmt.Sprintf("a topic cannot have both --latest (policy %s) and "+
-					"--durable (policy %s); use patterns that do not overlap", p.Pattern, durable.Pattern)}
+			if both, overlap := subject.Intersect(p.Pattern, other.Pattern); overlap {
+				return &Refusal{Kind: ErrPolicy, Name: both, Detail: describeOverlap(p, other)}
 			}
 		}
 	}
 	return nil
 }
 
-// continuedPeriods returns a period for each policy, and the parts of the former periods that the policies still cover.
+func describeOverlap(latest, other Policy) string {
+	if other.Durable {
+		return fmt.Sprintf("a topic cannot have both --latest (policy %s) and --durable (policy %s); use patterns that do not overlap",
+			latest.Pattern, other.Pattern)
+	}
+	return fmt.Sprintf("the policies %s and %s differ in --key; give both the same, or use patterns that do not overlap", latest, other)
+}
+
+// continuedPeriods returns a period for each policy, and the parts of the former periods that the policies still cover with the same key.
 func continuedPeriods(former []LatestPeriod, policies []Policy, now uint64) []LatestPeriod {
-	since := make(map[string]uint64, len(policies))
+	next := make(map[string]LatestPeriod, len(policies))
 	for _, p := range policies {
-		since[p.Pattern] = now
+		next[p.Pattern] = LatestPeriod{Pattern: p.Pattern, Since: now, Key: p.Key}
 	}
 
 	var withoutPolicy []LatestPeriod
 	for _, period := range former {
-		if _, found := since[period.Pattern]; found {
-			since[period.Pattern] = period.Since
-		} else {
+		if same, found := next[period.Pattern]; !found {
 			withoutPolicy = append(withoutPolicy, period)
+		} else if same.Key == period.Key {
+			next[period.Pattern] = period
 		}
 	}
 
 	for _, period := range withoutPolicy {
 		for _, p := range policies {
 			part, overlap := subject.Intersect(period.Pattern, p.Pattern)
-			isOlder := overlap && period.Since < since[p.Pattern]
-			if isOlder && (since[part] != 0 || len(since) < maxLatestPeriods) {
-				since[part] = min(period.Since, cmp.Or(since[part], period.Since))
+			isOlder := overlap && p.Key == period.Key && period.Since < next[p.Pattern].Since
+			if known := next[part].Since; isOlder && (known != 0 || len(next) < maxLatestPeriods) {
+				next[part] = LatestPeriod{Pattern: part, Since: min(period.Since, cmp.Or(known, period.Since)), Key: p.Key}
 			}
 		}
 	}
 
-	var periods []LatestPeriod
-	for pattern, index := range since {
-		periods = append(periods, LatestPeriod{Pattern: pattern, Since: index})
-	}
-	slices.SortFunc(periods, func(a, b LatestPeriod) int { return strings.Compare(a.Pattern, b.Pattern) })
-	return periods
+	return slices.SortedFunc(maps.Values(next), func(a, b LatestPeriod) int { return strings.Compare(a.Pattern, b.Pattern) })
 }
 
 // checkLatestPeriods validates the periods of a snapshot.

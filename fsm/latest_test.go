@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -16,6 +17,59 @@ func setLatest(pattern string) fsm.Op {
 
 func TestLatestNeedsVersion13(t *testing.T) {
 	wantEqual(t, "first version", firstVersion(setLatest("a")), uint32(fsm.Version13))
+}
+
+func setKey(pattern, key string) fsm.Op {
+	return fsm.SetPolicy{Policy: fsm.Policy{Pattern: pattern, Latest: true, Key: key}}
+}
+
+func TestKeyNeedsVersion14AndTheNameOfAParameter(t *testing.T) {
+	wantEqual(t, "first version", firstVersion(setKey("a", "point.id")), uint32(fsm.Version14))
+	for _, key := range []string{"1a", "a.", ".a", "a b", "a\n", "a..b", strings.Repeat("a", 201)} {
+		wantEqual(t, "refusal of "+key, errors.Is(nodeAt(fsm.Version14).op(setKey("a", key)).Err(), fsm.ErrPolicy), true)
+	}
+	wantEqual(t, "refusal without --latest", errors.Is(fsm.Policy{Pattern: "a", MaxAge: 1e9, Key: "id"}.Check(), fsm.ErrPolicy), true)
+}
+
+func TestOverlappingPoliciesNeedTheSameKey(t *testing.T) {
+	for _, row := range []struct {
+		first, second fsm.Op
+		refused       bool
+	}{
+		{setKey("a.>", "id"), setKey("*.b", "id"), false},
+		{setKey("a.>", "id"), setKey("b.>", "name"), false},
+		{setKey("a.>", "id"), fsm.SetPolicy{Policy: fsm.Policy{Pattern: ">", MaxAge: 1e9}}, false},
+		{setKey("a.>", "id"), setKey("*.b", "name"), true},
+		{setKey("a.>", "id"), setLatest("*.b"), true},
+		{setLatest("*.b"), setKey("a.>", "id"), true},
+	} {
+		n := nodeAt(fsm.Version14)
+		n.must(t, row.first)
+		if err := n.op(row.second).Err(); errors.Is(err, fsm.ErrPolicy) != row.refused {
+			t.Errorf("%v after %v: %v", row.second, row.first, err)
+		}
+	}
+}
+
+func TestOnlyAChangeOfTheKeyBeginsANewPeriod(t *testing.T) {
+	n := nodeAt(fsm.Version14)
+	n.must(t, setLatest("a.>"))
+	for _, step := range []struct {
+		ops    []fsm.Op
+		key    string
+		clears bool
+	}{
+		{[]fsm.Op{setKey("a.>", "id")}, "id", true},
+		{[]fsm.Op{setKey("a.b", "id"), fsm.DropPolicy{Pattern: "a.>"}}, "id", false},
+		{[]fsm.Op{setKey("*.b", "name"), fsm.DropPolicy{Pattern: "a.b"}}, "name", true},
+		{[]fsm.Op{setLatest("*.b")}, "", true},
+	} {
+		before := n.View().LatestSince("a.b")
+		n.must(t, fsm.Batch{Ops: step.ops})
+		if v := restored(t, snapshotOf(t, n.State)).View(); (v.LatestSince("a.b") != before) != step.clears || v.PolicyOf("a.b").Key != step.key {
+			t.Errorf("%v: the period began at %d, and now at %d with %v", step.ops, before, v.LatestSince("a.b"), v.PolicyOf("a.b"))
+		}
+	}
 }
 
 func TestLatestAndDurableMayNotOverlapInEitherOrder(t *testing.T) {

@@ -1,8 +1,10 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"sort"
 	"strings"
@@ -19,6 +21,7 @@ const (
 	DefaultKeep = time.Hour
 
 	maxPolicies   = 1024
+	maxKeyName    = 200
 	minPolicyTime = time.Millisecond
 	maxPolicyTime = 87600 * time.Hour
 )
@@ -47,6 +50,9 @@ type Policy struct {
 	Receipts bool `codec:"c,omitempty"`
 	// Latest makes the topic hold the last event of each operation and key; see [View.LatestSince]. It needs [Version13].
 	Latest bool `codec:"l,omitempty"`
+	// Key, unless empty, names the parameter from which an event without floe.key gets its key. Dots lead to a member of a struct.
+	// It needs Latest and [Version14].
+	Key string `codec:"y,omitempty"`
 }
 
 // String returns the pattern, if any, and the flags of floe policy set.
@@ -66,6 +72,9 @@ func (p Policy) String() string {
 	}
 	if p.Latest {
 		text += " --latest"
+	}
+	if p.Key != "" {
+		text += " --key " + p.Key
 	}
 	if p.MaxAge != 0 {
 		text += " --max-age " + DurationText(p.MaxAge)
@@ -100,6 +109,8 @@ func DurationText(d time.Duration) string {
 // zeroUnits is built once, because the status formats a duration for each absent subscriber.
 var zeroUnits = strings.NewReplacer("h0m0s", "h", "m0s", "m")
 
+var keyName = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*)*$`)
+
 // Check returns a *[Refusal] if the policy is invalid.
 func (p Policy) Check() error {
 	outOfRange := func(d time.Duration) bool { return d != 0 && (d < minPolicyTime || d > maxPolicyTime) }
@@ -113,6 +124,10 @@ func (p Policy) Check() error {
 		problem = "--retry needs --durable"
 	case p.Receipts && !p.Durable:
 		problem = "--receipts needs --durable"
+	case p.Key != "" && !p.Latest:
+		problem = "--key needs --latest"
+	case p.Key != "" && (len(p.Key) > maxKeyName || !keyName.MatchString(p.Key)):
+		problem = fmt.Sprintf("--key must name a parameter, such as name or point.id, in at most %d bytes", maxKeyName)
 	case p.Latest && p.Durable:
 		problem = "--latest and --durable exclude each other"
 	case !p.Durable && !p.Latest && p.MaxAge == 0:
@@ -188,6 +203,7 @@ func (p *Policy) add(other Policy) {
 	p.Durable = p.Durable || other.Durable
 	p.Receipts = p.Receipts || other.Receipts
 	p.Latest = p.Latest || other.Latest
+	p.Key = cmp.Or(p.Key, other.Key) // policies that overlap have the same
 	p.Retry = max(p.Retry, other.Retry)
 	if other.MaxAge > 0 && (p.MaxAge == 0 || other.MaxAge < p.MaxAge) {
 		p.MaxAge = other.MaxAge
@@ -210,8 +226,8 @@ func (SetPolicy) Kind() Kind { return KindSetPolicy }
 // Kind implements [Op].
 func (DropPolicy) Kind() Kind { return KindDropPolicy }
 
-// StoredAt returns the policy as [SetPolicy] stores it at a cluster version.
-func (p Policy) StoredAt(version uint32) Policy {
+// storedAt returns the policy as [SetPolicy] stores it at a cluster version.
+func (p Policy) storedAt(version uint32) Policy {
 	if p.Unlimited() && version < Version12 {
 		p.Keep = DefaultKeep
 	}
@@ -222,7 +238,7 @@ func (o SetPolicy) apply(d *draft) (Result, error) {
 	if err := o.Policy.Check(); err != nil {
 		return Result{}, err
 	}
-	d.Policies = put(d.Policies, o.Policy.StoredAt(d.Version), func(p Policy) string { return p.Pattern })
+	d.Policies = put(d.Policies, o.Policy.storedAt(d.Version), func(p Policy) string { return p.Pattern })
 	if len(d.Policies) > maxPolicies {
 		return Result{}, &Refusal{Kind: ErrPolicy, Name: o.Policy.Pattern,
 			Detail: fmt.Sprintf("a cluster has at most %d policies", maxPolicies)}

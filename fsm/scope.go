@@ -189,7 +189,7 @@ func (r *reach) addPolicies() {
 
 // policyTerms is unlike [Policy.String], which a release may reword.
 func policyTerms(p Policy) string {
-	return fmt.Sprintf("%t %d %d %d %t %t", p.Durable, p.Keep, p.MaxAge, p.Retry, p.Receipts, p.Latest)
+	return fmt.Sprintf("%t %d %d %d %t %t%s", p.Durable, p.Keep, p.MaxAge, p.Retry, p.Receipts, p.Latest, p.Key)
 }
 
 // addAccess adds the tokens that come and go, the principals whose permissions change, and the end of a restriction.

@@ -24,7 +24,7 @@ import (
 // nodes at the same index write identical bytes. A snapshot uses the oldest format that can hold the state, so that
 // older binaries can read it if possible. Format 2 added routes. Format 3 added apps, distribution settings, restored
 // backups, tokens and the history. Format 4 added grants, which an older binary would silently drop. Format 5 added
-// the state of cluster version 6, such as policies. Formats 6 to 12 are any state of cluster versions 7 to 13.
+// the state of cluster version 6, such as policies. Formats 6 to 13 are any state of cluster versions 7 to 14.
 const (
 	snapshotMagic   = "floesnap"
 	formatGraph     = 1
@@ -39,7 +39,8 @@ const (
 	formatVersion11 = 10
 	formatVersion12 = 11
 	formatVersion13 = 12
-	snapshotFormat  = formatVersion13
+	formatVersion14 = 13
+	snapshotFormat  = formatVersion14
 )
 
 // ErrSnapshot is wrapped by the error for a snapshot that cannot be decoded.
@@ -224,7 +225,9 @@ func (h *snapshotHeader) facts() (facts *derive.Facts, err error) {
 
 func (h *snapshotHeader) format() uint16 {
 	switch {
-	case h.Version >= Version13:
+	case h.Version >= Version14:
+		return formatVersion14
+	case h.Version == Version13:
 		return formatVersion13
 	case h.Version == Version12:
 		return formatVersion12

@@ -189,7 +189,7 @@ var commands = [...]spec{
 		text: "set policy %s", subject: of(func(o SetPolicy) string { return o.Policy.String() }),
 		needs: of(func(o SetPolicy) uint32 {
 			return max(versionIf(o.Policy.Retry != 0, Version7), versionIf(o.Policy.Receipts, Version11),
-				versionIf(o.Policy.Latest, Version13))
+				versionIf(o.Policy.Latest, Version13), versionIf(o.Policy.Key != "", Version14))
 		})},
 	KindDropPolicy: {name: "policy_gone", decode: read[DropPolicy], since: Version6, origin: OriginClient, content: true,
 		text: "remove policy %s", subject: of(func(o DropPolicy) string { return o.Pattern })},

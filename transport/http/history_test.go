@@ -472,7 +472,7 @@ func TestTopSumsCountersOfAllNodes(t *testing.T) {
 		}
 	})
 	got := apitest.MustCall[api.Top](t, w.Client, "GET", "/v1/top", nil)
-	want := api.Top{Published: 7, Node: "n1", Nodes: []string{"n1", "n2"}, Missing: []string{"n3"}, Events: api.Counts{Offered: 5, Dropped: 1},
+	want := api.Top{Published: 7, CountsLinked: true, Node: "n1", Nodes: []string{"n1", "n2"}, Missing: []string{"n3"}, Events: api.Counts{Offered: 5, Dropped: 1},
 		Topics:    []api.TopicTraffic{{Name: "0"}, {Name: "A", Published: 7, Links: []api.LinkTraffic{{To: "B", Forwarded: 3}, {To: "C", Forwarded: 9}}}},
 		Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: api.Counts{Delivered: 5}, Dead: true}},
 		Routes:    []api.RouteTraffic{{MType: 6, SubID: 5, Messages: 9}, {MType: 7, SubID: -1, Messages: 7}, {MType: 7, SubID: 2, Messages: 1}}}

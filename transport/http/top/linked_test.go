@@ -8,7 +8,6 @@ import (
 	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
 	"floe/transport/http/api"
-	"floe/transport/http/top"
 )
 
 func TestLinkedCountsTheEventsOfUnlistedSourcesOnAllNodes(t *testing.T) {
