@@ -58,7 +58,8 @@ var table = []row{
 	{"links.json", ofCluster},         // the nodes of other clusters that receive its links
 	{"pending-apps", ofCluster},       // RMR registrations that are not committed yet
 	{"durable-spool", ofSpool},        // which spool has durable events
-	{"latest-values", ofCluster},      // the latest values, from a stop until the next start
+	{"values", ofCluster},             // the latest values
+	{"latest-values", ofCluster},      // the same, from a stop of v0.16.0 until the next start
 	{"losses.json", ofCluster},        // the lost events that the status lists
 	{"token-request.json", ofCluster}, // a request for a token from the node's machine
 	{"missed-withdrawal", ofCluster},  // a withdrawal of access that the node has not applied
@@ -69,6 +70,7 @@ var table = []row{
 	{Identity, ofCluster},             // last, so that an interrupted restore keeps the node's id
 
 	{"restoring", ofNode},           // the state of a backup, during a restore
+	{"values-damaged-*", ofNode},    // latest values that a start could not read
 	{"skipped-*", ofNode},           // the data of a skipped log entry
 	{"revoked-certificate", ofNode}, // the revocation of the node's certificate
 	{"spool-dirs", ofNode},          // the spools outside this directory

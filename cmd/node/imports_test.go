@@ -55,7 +55,7 @@ var allowed = map[string]string{
 	"transport/typed":        "fsm topics/subject cluster/finding transport/slice",
 	"transport/wire":         "transport/internal/... transport/seldom transport/socket transport/resolve cluster/wake",
 
-	"transport/http/eventargs": "topics/subject transport/http/api transport/http/eventjson transport/native transport/typed",
+	"transport/http/eventargs": "topics/subject transport/http/api transport/http/eventjson transport/latest transport/native transport/typed",
 
 	"transport/internal/advice":  "topics transport/ice/proto",
 	"transport/internal/appaddr": "fsm",

@@ -7,6 +7,7 @@ import (
 
 	"floe/fsm"
 	"floe/topics"
+	"floe/transport/latest"
 )
 
 // fanout lists the receivers of one topic for one version of the graph. It must not reference an fsm.View, or an idle
@@ -28,8 +29,9 @@ type fanout struct {
 	receipts bool // floe answers requests itself
 	gone     bool // the topic or the hub has ended
 
-	latest        bool // the topic holds values
-	reachesValues bool // it does, or the target of a link does
+	latest        bool           // the topic holds values
+	values        *latest.Target // nil unless it does
+	reachesValues bool           // it does, or the target of a link does
 }
 
 // hop is one link out of the topic.
@@ -40,7 +42,7 @@ type hop struct {
 	groups    []string  // names the durable queue groups among receivers
 	passed    *meter
 	logs      durableLogs
-	latest    bool // the target is in this cluster, and holds values
+	values    *latest.Target // nil unless the target is in this cluster, and holds values
 }
 
 func (f *fanout) subscriber(id topics.Identity) *Receiver { return f.byIdentity()[id] }
@@ -91,7 +93,7 @@ func (t *Topic) build(v *fsm.View) *fanout {
 		f.hops = t.hopsOf(v, f.plan)
 	}
 	t.noteDurable(f, v)
-	f.noteValues(v.LatestSince)
+	f.noteValues(v)
 	own := f.own // the closure must not keep f alive
 	f.byIdentity = sync.OnceValue(func() map[topics.Identity]*Receiver {
 		m := make(map[topics.Identity]*Receiver, len(own))

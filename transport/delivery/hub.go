@@ -45,9 +45,8 @@ type Tap interface {
 	Wants(id topics.ID) bool
 	// Push passes on an event that was published on the topic or, if linked is set, reached it over a link.
 	Push(id topics.ID, ev *Event, linked bool)
-	// PushValues passes on the changed values of a topic, for this node's subscribers. It must not keep the list. b is that of
-	// a publisher on this node, or nil.
-	PushValues(t latest.Topic, values []latest.Value, b *Burst)
+	// ValuesChanged reports that this node's subscribers of a topic may lack values, which they read from [Hub.Values].
+	ValuesChanged(t latest.Topic)
 }
 
 // Config configures a [Hub]. Cluster and Opener are required.
@@ -144,6 +143,7 @@ type Hub struct {
 	oddCosts     oddCosts
 	feeding      atomic.Bool // receivers may get values: from Resume until Suspend
 	feedingBegun wake.Signal
+	valueLinks   valueLinks
 
 	mu      sync.Mutex
 	open    map[*Topic]struct{} // topics that have receivers
@@ -181,6 +181,7 @@ func New(config Config) *Hub {
 		orphanWork: wake.NewSignal(), removals: newRemovals(), discards: discardQueue{added: wake.NewSignal()},
 	}
 	h.feedingBegun = wake.NewSignal()
+	h.valueLinks.wake = wake.NewSignal()
 	config.Values.Watch(h.valuesChanged)
 	h.adopted.L = &h.mu
 	h.period.Store(1)
@@ -257,6 +258,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	wg.Go(func() { h.pruneAfterChanges(ctx) })
 	wg.Go(func() { h.countPeriods(ctx) })
 	wg.Go(func() { h.followValues(ctx) })
+	wg.Go(func() { h.copyValues(ctx) })
 	for ctx.Err() == nil {
 		changed := h.cluster.Changed()
 		h.sweep()

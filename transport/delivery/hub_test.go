@@ -627,6 +627,6 @@ func TestReaperLimitsRemovalsPerProposal(t *testing.T) {
 	}
 }
 
-func (*fakeTap) PushValues(latest.Topic, []latest.Value, *Burst) {}
+func (*fakeTap) ValuesChanged(latest.Topic) {}
 
 func (*fakeTap) PutForGroups(topics.ID, string, *Event, *Burst) {}

@@ -154,6 +154,9 @@ const busyFlushes = 16
 //
 // The zero value is ready for use by one goroutine. With a nil *Burst, each connection wakes its own goroutine.
 type Burst struct {
+	// Publisher becomes the [latest.Value.Publisher] of the values that the burst's events make.
+	Publisher uint32
+
 	due  []Flusher
 	busy bool
 

@@ -155,7 +155,7 @@ func (t *Topic) MaxTail(cost int32) int {
 		}
 	}
 	if f.reachesValues {
-		limit -= latest.IDOverhead
+		limit -= latest.Overhead
 	}
 	return limit
 }

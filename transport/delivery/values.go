@@ -3,15 +3,17 @@ package delivery
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"floe/cluster/wake"
+	"floe/fsm"
 	"floe/topics"
 	"floe/transport/latest"
 )
 
-// An event of a topic with the policy --latest enters no backlog. It becomes a value in the store, which reports each change to
-// the taps, and from which a receiver takes what it lacks; see value_feed.go. Only queue groups and the ordinary topics behind
+// An event of a topic with the policy --latest enters no backlog. It becomes a value in the store, from which each subscriber and
+// link takes what it lacks; see value_feed.go, value_links.go and [Tap.ValuesChanged]. Only queue groups and the ordinary topics behind
 // links get every event.
 
 // ErrNotKept is wrapped by the error for an event that has not become its topic's value.
@@ -38,38 +40,43 @@ func EventOf(v latest.Value) *Event {
 func (t *Topic) HoldsValues() bool { return t.current().latest }
 
 // noteValues completes a new fan-out with the topics that have the policy.
-func (f *fanout) noteValues(latestSince func(topic string) uint64) {
-	if f.plan == nil {
+func (f *fanout) noteValues(v *fsm.View) {
+	if f.plan == nil || len(v.LatestPeriods) == 0 {
 		return
 	}
 
-	f.latest = latestSince(f.plan.Topic.Name) != 0
+	f.values = targetOf(v, f.plan.Topic)
+	f.latest = f.values != nil
 	f.reachesValues = f.latest
 	for i := range f.hops {
-		target := f.plan.Hops[i].Target
-		f.hops[i].latest = target != nil && latestSince(target.Name) != 0
-		f.reachesValues = f.reachesValues || f.hops[i].latest
+		f.hops[i].values = targetOf(v, f.plan.Hops[i].Target)
+		f.reachesValues = f.reachesValues || f.hops[i].values != nil
 	}
 }
 
-// checkedSize is the length of a tail from which a value must be shown to fit in a message, with its id.
-const checkedSize = 512
-
-// keepPublished makes a published event the value of its topic, which has the policy. The error is a refusal for the publisher,
-// or latest.ErrNoValue.
-func (t *Topic) keepPublished(ev *Event, b *Burst) (latest.Value, error) {
-	if len(ev.Tail) > checkedSize {
-		if limit := t.MaxTail(ev.Cost); len(ev.Tail) > limit {
-			return latest.Value{}, t.hub.Values().RefuseTooLarge(t.name, len(ev.Tail), limit)
-		}
+// targetOf returns nil unless there is a topic, and it has the policy.
+func targetOf(v *fsm.View, t *topics.Topic) *latest.Target {
+	if t == nil || v.LatestSince(t.Name) == 0 {
+		return nil
 	}
-	return t.hub.Values().Put(t.id, latest.Value{Tail: ev.Tail, Cost: ev.Cost, Foreign: ev.Foreign()}, b)
+	return &latest.Target{ID: t.ID, Name: t.Name, Key: v.PolicyOf(t.Name).Key}
+}
+
+// valueOf returns an event as the store takes it. b may be nil.
+func valueOf(ev *Event, b *Burst) latest.Value {
+	v := latest.Value{Tail: ev.Tail, Cost: ev.Cost, Foreign: ev.Foreign()}
+	if b != nil {
+		v.Publisher = b.Publisher
+	}
+	return v
 }
 
 // keepLinked makes an event from a link or an RMR message the value of a topic that has the policy, and reports whether it is
 // a new one. Only the status tells of a refusal, because a link would repeat its whole request, and so hold up other keys.
-func (h *Hub) keepLinked(id topics.ID, ev *Event, b *Burst) bool {
-	_, err := h.Values().Put(id, latest.Value{Tail: ev.Tail, Cost: ev.Cost, Foreign: ev.Foreign(), Linked: true}, b)
+func (h *Hub) keepLinked(to *latest.Target, ev *Event, b *Burst) bool {
+	v := valueOf(ev, b)
+	v.Linked = true
+	_, err := h.Values().Put(*to, v, b)
 	return err == nil
 }
 
@@ -78,8 +85,10 @@ func (t *Topic) publishToValues(f *fanout, ev *Event, b *Burst, sink Sink, offer
 	h := t.hub
 	var value latest.Value
 	if f.latest {
+		to := *f.values
+		to.Limit = t
 		var err error
-		value, err = t.keepPublished(ev, b)
+		value, err = h.Values().Put(to, valueOf(ev, b), b)
 		if errors.Is(err, latest.ErrNoValue) {
 			return nil
 		}
@@ -105,11 +114,11 @@ func (t *Topic) publishToValues(f *fanout, ev *Event, b *Burst, sink Sink, offer
 		record.cross(i)
 		hop.passed.add(1, h.period.Load())
 		switch {
-		case hop.latest && f.latest:
-			h.Values().Copy(hop.target, b, value)
+		case hop.values != nil && f.latest:
+			h.Values().Copy(*hop.values, value, b)
 			sink.PutForGroups(hop.target, f.plan.Hops[i].Target.Name, ev, b)
-		case hop.latest:
-			if kept := h.keepLinked(hop.target, ev, b); kept {
+		case hop.values != nil:
+			if kept := h.keepLinked(hop.values, ev, b); kept {
 				sink.PutForGroups(hop.target, f.plan.Hops[i].Target.Name, ev, b)
 			}
 		case hop.target != 0 || !f.latest: // otherwise the link has a feed
@@ -123,7 +132,7 @@ func (t *Topic) publishToValues(f *fanout, ev *Event, b *Burst, sink Sink, offer
 
 // arriveAsValue is arrive for a topic that has the policy.
 func (t *Topic) arriveAsValue(f *fanout, ev *Event, b *Burst, came Came) {
-	if kept := t.hub.keepLinked(t.id, ev, b); !kept {
+	if kept := t.hub.keepLinked(f.values, ev, b); !kept {
 		return
 	}
 
@@ -133,13 +142,13 @@ func (t *Topic) arriveAsValue(f *fanout, ev *Event, b *Burst, came Came) {
 }
 
 // valuesChanged is the store's [latest.Watcher].
-func (h *Hub) valuesChanged(t latest.Topic, values []latest.Value, via any) {
+func (h *Hub) valuesChanged(t latest.Topic, via any) {
 	b, _ := via.(*Burst)
 	for _, tap := range h.taps {
-		tap.PushValues(t, values, b)
+		tap.ValuesChanged(t)
 	}
 	if h.sendsValues() {
-		h.wakeFeedsOf(t, b)
+		h.wakeFeedsOf(t.ID(), b)
 	}
 }
 
@@ -151,15 +160,14 @@ func (h *Hub) beginFeeding() {
 // sendsValues reports whether receivers may get values from this node now.
 func (h *Hub) sendsValues() bool { return h.feeding.Load() && h.Values().Sends() }
 
-// wakeFeedsOf opens the subscribers and external links of a topic, and wakes those that lack a value. It returns the topic's
-// fan-out, or nil if the topic has no receiver and no link.
-func (h *Hub) wakeFeedsOf(of latest.Topic, b *Burst) *fanout {
-	g := h.cluster.View().Graph.ByID(of.ID)
+// wakeFeedsOf opens the subscribers and links of a topic that holds values, and wakes those that lack one.
+func (h *Hub) wakeFeedsOf(id topics.ID, b *Burst) {
+	g := h.cluster.View().Graph.ByID(id)
 	if g == nil || len(g.Subscriptions) == 0 && len(g.Links) == 0 {
-		return nil
+		return
 	}
 
-	f := h.handle(g).current()
+	f, hasLocalLink := h.handle(g).current(), false
 	for _, r := range f.own {
 		r.wakeForValues(b)
 	}
@@ -167,57 +175,50 @@ func (h *Hub) wakeFeedsOf(of latest.Topic, b *Burst) *fanout {
 		if f.hops[i].target == 0 {
 			f.hops[i].receivers[0].wakeForValues(b)
 		}
+		hasLocalLink = hasLocalLink || f.hops[i].values != nil
 	}
-	return f
-}
-
-// localLink is a link between two topics of this cluster that both have the policy, for as long as it stays the same.
-type localLink struct {
-	serial      uint64
-	cost        int32
-	targetSince uint64
+	if hasLocalLink {
+		h.valueLinks.note(id)
+	}
 }
 
 // followValues gives the present values to new receivers and links, and to those that are due for a repeat, until ctx is done.
+// A change of the graph alone concerns only the topics that it has changed.
 func (h *Hub) followValues(ctx context.Context) {
-	var filled map[localLink]bool
+	var followed *topics.Graph // nil if all topics are due
+	var periods []fsm.LatestPeriod
 	for ctx.Err() == nil {
 		changed, began := h.cluster.Changed(), time.Now()
-		if h.sendsValues() {
-			filled = h.wakeAllFeeds(filled)
+		v := h.cluster.View()
+		switch {
+		case !h.sendsValues() || len(v.LatestPeriods) == 0:
+		case followed == nil || !slices.Equal(periods, v.LatestPeriods):
+			for _, t := range h.Values().Matching(">") {
+				h.wakeFeedsOf(t.ID(), nil)
+			}
+		default:
+			v.Graph.Compare(followed, func(id topics.ID) {
+				if _, hasValues := h.Values().Holding(id); hasValues {
+					h.wakeFeedsOf(id, nil)
+				}
+			})
 		}
+		followed, periods = v.Graph, v.LatestPeriods
 
-		if len(h.cluster.View().LatestPeriods) == 0 {
+		if len(periods) == 0 {
 			wake.After(ctx, sweepEvery)
 		} else {
 			wake.After(ctx, time.Millisecond+4*time.Since(began))
 		}
-		wake.On(ctx, changed, h.Values().FeedsDue(), h.feedingBegun)
-	}
-}
-
-// wakeAllFeeds also copies the values over the local links that are not in filled. It returns all such links.
-func (h *Hub) wakeAllFeeds(filled map[localLink]bool) map[localLink]bool {
-	links, v := map[localLink]bool{}, h.cluster.View()
-	for _, t := range h.Values().Matching(">") {
-		f := h.wakeFeedsOf(t, nil)
-		if f == nil || !f.latest {
-			continue
-		}
-
-		for i := range f.hops {
-			if !f.hops[i].latest {
-				continue
-			}
-			hop := &f.plan.Hops[i]
-			link := localLink{serial: hop.Link.Serial, cost: hop.Link.Cost, targetSince: v.LatestSince(hop.Target.Name)}
-			links[link] = true
-			if !filled[link] {
-				h.Values().CopyAll(t.ID, hop.Target.ID, link.cost)
-			}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-h.Values().FeedsDue():
+			followed = nil
+		case <-h.feedingBegun:
+			followed = nil
 		}
 	}
-	return links
 }
 
 // RepeatValues has the leader send all values again to the subscription with that serial, if the topic holds values.

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -29,7 +30,11 @@ func testValues(t *testing.T, patterns []string, test func(*valueHub)) {
 			v.subscribe(topic, "s", topics.Setting{Key: "retryCount", Value: "-1"})
 		}
 		v.holdValues(patterns...)
-		v.Hub = start(t, Config{Cluster: v.fakeGroup, Opener: v.opener, Values: latest.NewStore(latest.Config{View: v.View, Limit: 1})})
+		keyOf := func(topic, parameter string, operation, _ []byte) ([]byte, error) {
+			return fmt.Appendf(nil, "%s/%s/%s", topic, parameter, operation), nil
+		}
+		store := latest.NewStore(latest.Config{View: v.View, Limit: 10_000, KeyOf: keyOf})
+		v.Hub = start(t, Config{Cluster: v.fakeGroup, Opener: v.opener, Values: store})
 		v.Resume()
 		test(v)
 	})
@@ -84,8 +89,66 @@ func TestEachEndOfALinkFollowsItsOwnPolicy(t *testing.T) {
 	}
 }
 
+// The publisher's node has not known the link, and so has not copied the value itself.
+func TestOnlyTheLeaderCopiesAValueThatHasMissedALocalLink(t *testing.T) {
+	for _, leads := range []bool{true, false} {
+		testValues(t, []string{"a", "b"}, func(v *valueHub) {
+			if leads {
+				v.Values().Lead()
+			}
+			v.link("a", "b", 5)
+			v.publish("a", "go")
+			v.want("b/s", "go")
+
+			for _, ev := range []latest.Value{{Tail: event("stop", nil).Tail}, {Tail: event("costly", nil).Tail, Cost: 6}} {
+				if _, err := v.Values().Put(latest.Target{ID: v.Topic("a").ID()}, ev, nil); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if leads {
+				v.want("b/s", "go", "stop")
+			} else {
+				v.want("b/s", "go")
+			}
+		})
+	}
+}
+
+func TestLeaderCopiesNoValueOverALinkThatWasRemovedBeforeItsPass(t *testing.T) {
+	testValues(t, []string{"a", "b"}, func(v *valueHub) {
+		v.Values().Lead()
+		v.link("a", "b", 0)
+		v.publish("a", "go")
+		virtual.Wait()
+		v.publish("a", "release")
+		v.Commit(fsm.Unlink{From: "a", Target: v.View().Graph.Identity(v.View().Graph.Topic("b"))})
+		v.publish("a", "stop")
+		v.want("b/s", "go", "release")
+	})
+}
+
+func TestEachTopicOfALinkTakesAMissingKeyByItsOwnPolicy(t *testing.T) {
+	testValues(t, []string{"a"}, func(v *valueHub) {
+		v.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "b", Latest: true, Key: "name"}})
+		v.link("a", "b", 0)
+		v.link("c", "b", 0)
+		for _, topic := range []string{"a", "b", "c"} {
+			v.publish(topic, "from-"+topic)
+		}
+		v.Topic("b").Deliver(event("from-far", nil), nil)
+
+		for topic, want := range map[string]int{"a": 0, "b": 4} {
+			page, err := v.Values().Page(v.t.Context(), v.Topic(topic).ID(), latest.Query{Search: "b/name/from-", Limit: 9})
+			if err != nil || page.Keys != want {
+				t.Errorf("%s has %d such keys, want %d: %v", topic, page.Keys, want, err)
+			}
+		}
+	})
+}
+
 func TestNewLinkAndTargetThatGainsThePolicyGetThePresentValues(t *testing.T) {
 	testValues(t, []string{"a", "b"}, func(v *valueHub) {
+		v.Values().Lead()
 		v.publish("a", "stop")
 		v.Topic("a").Publish(event("costly", map[string]string{"cost": "9"}), nil)
 		v.link("a", "b", 5)
@@ -152,10 +215,10 @@ func TestRefusedValueReachesNobodyAndIsReported(t *testing.T) {
 	testValues(t, []string{"a"}, func(v *valueHub) {
 		v.link("a", "b", 0)
 		large := event("large", map[string]string{"padding": string(make([]byte, 70_000))})
-		if err := v.Topic("a").PublishAndConfirm(t.Context(), large); !errors.Is(err, ErrNotKept) || !errors.Is(err, latest.ErrFull) {
+		if err := v.Topic("a").PublishAndConfirm(v.t.Context(), large); !errors.Is(err, ErrNotKept) || !errors.Is(err, latest.ErrFull) {
 			t.Errorf("got %v, want %v", err, latest.ErrFull)
 		}
-		if err := v.Topic("a").PublishAndConfirm(t.Context(), event("ice_ping", nil)); err != nil {
+		if err := v.Topic("a").PublishAndConfirm(v.t.Context(), event("ice_ping", nil)); err != nil {
 			t.Error(err)
 		}
 
@@ -192,8 +255,8 @@ func (limitOf1000) MaxTail() int { return 1000 }
 func TestValueThatWouldNotFitInAMessageWithItsIDIsRefused(t *testing.T) {
 	testValues(t, []string{"a"}, func(v *valueHub) {
 		v.Topic("a").current().own[0].sender = limitOf1000{}
-		for size, want := range map[int]error{900: nil, 970: latest.ErrTooLarge} {
-			err := v.Topic("a").PublishAndConfirm(t.Context(), event("e", map[string]string{"p": string(make([]byte, size))}))
+		for size, want := range map[int]error{850: nil, 970: latest.ErrTooLarge} {
+			err := v.Topic("a").PublishAndConfirm(v.t.Context(), event("e", map[string]string{"p": string(make([]byte, size))}))
 			if !errors.Is(err, want) {
 				t.Errorf("%d bytes: got %v, want %v", size, err, want)
 			}

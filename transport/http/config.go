@@ -22,6 +22,7 @@ import (
 	"floe/transport/http/transient"
 	"floe/transport/ice/proto"
 	"floe/transport/internal/failed"
+	"floe/transport/latest"
 	"floe/transport/standing"
 	"floe/transport/typed"
 )
@@ -159,6 +160,8 @@ type Config struct {
 	Workers func(topic, group string) int
 	// Converter converts typed events to and from JSON.
 	Converter *typed.Converter
+	// Values is the node's copy of the latest values.
+	Values *latest.Store
 	// Standing decides which requests the node serves.
 	Standing standing.Source
 	// Importing, if set, reports whether the node's start may still import IceStorm's database.

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -67,7 +68,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		census: grants.census, tls: c.TLS != nil, transient: c.Transient}
 	grants.planner = plans
 	events := &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, converter: c.Converter,
-		sizeMax: c.EventSizeMax, redeliver: c.Redeliver}
+		values: c.Values, sizeMax: c.EventSizeMax, redeliver: c.Redeliver}
 	return &services{
 		planner: plans,
 		topics:  &topicService{replica: r, figures: c.Figures, planner: plans},
@@ -220,6 +221,15 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			params: []param{topic.repeat(), aPattern.named("match", "a pattern, in place of `topic`").repeat(),
 				aBool.named("values", "add `call` or `undecoded` to each event's line, if the cluster has Slice definitions"),
 				aBool.named("args", "send each event's `args` in place of its `data`, or add `undecoded`")}},
+		{pattern: "GET /v1/values", id: "listValues", role: fsm.RoleRead, grant: needs(access.Subscribe, "topic"),
+			handler: stream(s.events.listValues, jsonType, api.Values{}),
+			summary: "List one page of the latest values of a topic, from this node's copy. Works without a leader.",
+			params: []param{topic.require(), aString.named("key", "only the values of this `floe.key`"),
+				aString.named("search", "only the keys that contain this text, in any case"),
+				aString.named("from", "the first key, such as the `next` of the previous page"),
+				aValueLimit.named("limit", fmt.Sprintf("the most keys, by default %d; a page also ends at 4 MiB of values", usualValueKeys)),
+				aBool.named("values", "add `call` or `undecoded` to each value, if the cluster has Slice definitions"),
+				aBool.named("args", "send each value's `args` in place of its `data`, or add `undecoded`")}},
 		{pattern: "POST /v1/events/stop", id: "stopStream", role: fsm.RoleRead, grant: byHandler,
 			handler: call(s.events.stop),
 			summary: "End an event stream of this node after the events that are queued for it.",

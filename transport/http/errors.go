@@ -155,6 +155,10 @@ func kindOf(err error) api.Kind {
 		return api.NoSpace
 	case errors.Is(err, latest.ErrFull):
 		return api.Limit
+	case errors.Is(err, latest.ErrNoKey), errors.Is(err, latest.ErrNoPolicy):
+		return api.BadRequest
+	case errors.Is(err, latest.ErrWithheld):
+		return api.NotReady
 	case errors.Is(err, latest.ErrOutdated):
 		return api.Changed
 	case errors.Is(err, delivery.ErrTooLarge), errors.Is(err, latest.ErrTooLarge):

@@ -22,6 +22,7 @@ import (
 	"floe/transport/http/eventargs"
 	"floe/transport/internal/eventcost"
 	"floe/transport/internal/httpguard"
+	"floe/transport/latest"
 	"floe/transport/standing"
 	"floe/transport/typed"
 )
@@ -32,6 +33,7 @@ type eventService struct {
 	streams   *streamer
 	events    Events
 	patterns  Patterns
+	values    *latest.Store
 	open      openStreams
 	stoppable sync.Map // of Stream, by key
 	sizeMax   int      // largest event in bytes; 0 if unknown

@@ -154,6 +154,9 @@ func validInput(t *testing.T, e endpoint) func(*http.Request) {
 				q.Set(p.name, cmp.Or(map[string]string{"action": "publish", "who": "anonymous"}[p.name], "1"))
 			}
 		}
+		if e.id == "listValues" { // only the leader can say that a topic is missing
+			q.Set("topic", "a")
+		}
 		r.URL.RawQuery, r.Body, r.ContentLength = q.Encode(), io.NopCloser(strings.NewReader(cmp.Or(body, "{}"))), -1
 	}
 }
@@ -161,7 +164,7 @@ func validInput(t *testing.T, e endpoint) func(*http.Request) {
 func TestLaggingNodeUsesTheLeaderOnlyWithCurrentTokens(t *testing.T) {
 	withoutLeader := []string{"status", "members", "drain", "listSettings", "changeSetting", "join", "disconnect",
 		"listClients", "countSubscribers", "traffic", "top", "listKeys", "getHandover", "checkRoutes",
-		"subscribe", "stopStream", "traceMessages"}
+		"subscribe", "listValues", "stopStream", "traceMessages"}
 	virtual.Test(t, func(t *testing.T) {
 		for _, e := range allEndpoints() {
 			if strings.HasPrefix(e.pattern, "GET /debug/") {

@@ -41,6 +41,8 @@ var (
 
 	anAction = param{schema: "string", expected: "publish, subscribe or manage",
 		valid: func(s string) bool { return roleFor[access.Action(s)] != "" }}
+	aValueLimit = param{schema: "integer", expected: fmt.Sprint("an integer from 1 to ", maxValueKeys),
+		valid: upTo(maxValueKeys, strconv.Atoi)}
 	aTraceCount = param{schema: "integer", expected: fmt.Sprint("an integer from 1 to ", maxTraceCount),
 		valid: upTo(maxTraceCount, strconv.Atoi)}
 	aTraceTime = param{schema: "string", expected: fmt.Sprint("a duration above zero, up to ", maxTraceWait),

@@ -14,6 +14,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
 	"floe/transport/http/transient"
+	"floe/transport/slice"
 )
 
 // maxNamedClients limits the NATS and HTTP subscribers that a plan describes. The others are only counted.
@@ -56,6 +57,9 @@ func (p *planner) try(ctx context.Context, v *fsm.View, op fsm.Op) (plan.Transit
 	}
 
 	after, _, err := v.Simulate(op)
+	if err == nil {
+		err = slice.CheckKeys(v, after)
+	}
 	t := p.transition(ctx, v, after)
 	t.ByName = op.Kind().RemovesByName()
 	return t, err

@@ -8,6 +8,7 @@ import (
 	"floe/topics/subject"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
+	"floe/transport/slice"
 )
 
 func (s *topicService) listPolicies(v *fsm.View, _ query) ([]api.Policy, error) {
@@ -35,6 +36,9 @@ func (s *topicService) setPolicy(ctx context.Context, r *http.Request, req api.P
 	if err := p.Check(); err != nil {
 		return api.Policy{}, err
 	}
+	if err := s.checkKey(ctx, p); err != nil {
+		return api.Policy{}, err
+	}
 	if _, err := s.replica.propose(ctx, r, fsm.SetPolicy{Policy: p}); err != nil {
 		return api.Policy{}, err
 	}
@@ -45,6 +49,24 @@ func (s *topicService) setPolicy(ctx context.Context, r *http.Request, req api.P
 		stored.Warning = warning
 	}
 	return stored, nil
+}
+
+// checkKey refuses a policy whose key the Slice definitions lack. It leaves other refusals to the proposal, which audits them.
+func (s *topicService) checkKey(ctx context.Context, p fsm.Policy) error {
+	if p.Key == "" {
+		return nil
+	}
+	v, err := s.replica.readAll(ctx)
+	if err != nil {
+		return err
+	}
+
+	op := fsm.SetPolicy{Policy: p}
+	after, _, refusal := v.Simulate(op)
+	if refusal != nil || v.Permits(permissionsIn(ctx), op) != nil {
+		return nil
+	}
+	return slice.CheckKeys(v, after)
 }
 
 // unmatchedWarning returns the warning for a policy that matches no topic, or "" if it needs none.

@@ -18,6 +18,7 @@ func PolicyToAPI(p fsm.Policy) api.Policy {
 		RetrySeconds:  p.Retry.Seconds(),
 		Receipts:      p.Receipts,
 		Latest:        p.Latest,
+		Key:           p.Key,
 	}
 }
 
@@ -31,6 +32,7 @@ func PolicyFromAPI(p api.Policy) fsm.Policy {
 		Retry:    policyDuration(p.RetrySeconds),
 		Receipts: p.Receipts,
 		Latest:   p.Latest,
+		Key:      p.Key,
 	}
 }
 

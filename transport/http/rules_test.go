@@ -14,7 +14,7 @@ import (
 // It is not derived from the endpoint table, so that opening an endpoint to a grant takes a second decision.
 var aboutTopics = []string{
 	"listTopics", "listPolicies", "createTopic", "destroyTopic", "listLinks", "link", "unlink", "listSubscribers", "unsubscribe",
-	"graph", "apply", "applyFiles", "export", "changeLinks", "publish", "publishBatch", "publishLines", "subscribe", "history", "watch", "revert", "traffic", "top",
+	"graph", "apply", "applyFiles", "export", "changeLinks", "publish", "publishBatch", "publishLines", "subscribe", "listValues", "history", "watch", "revert", "traffic", "top",
 	"listIncomingLinks", "traceTopic", "traceEvents", "members", "status", "stopStream",
 	"createTopics", "listClients", "countSubscribers", "disconnect", "destroyTopicPlan", "unlinkPlan", "unsubscribePlan",
 	"listFailed", "readFailed", "replayFailed", "discardFailed",

@@ -89,6 +89,6 @@ func TestForwardedEventsAreBundledOnlyIfNothingButTheSinkWantsThem(t *testing.T)
 	}
 }
 
-func (*recordingSink) PushValues(latest.Topic, []latest.Value, *delivery.Burst) {}
+func (*recordingSink) ValuesChanged(latest.Topic) {}
 
 func (*recordingSink) PutForGroups(topics.ID, string, *delivery.Event, *delivery.Burst) {}

@@ -44,6 +44,9 @@ func (c *changes) indexAfter(position uint64) int {
 	return sort.Search(len(c.list), func(i int) bool { return c.list[i].position > position })
 }
 
+// countAfter returns at least the number of slots that have changed after a position, and at most twice that of all slots.
+func (c *changes) countAfter(position uint64) int { return len(c.list) - c.indexAfter(position) }
+
 // after yields the slots that have changed after a position, with their positions. The caller must not change the list meanwhile.
 func (c *changes) after(position uint64) iter.Seq2[uint64, *slot] {
 	return func(yield func(uint64, *slot) bool) {

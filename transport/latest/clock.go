@@ -1,12 +1,9 @@
 package latest
 
-import (
-	"cmp"
-	"time"
-)
+import "time"
 
 // era names one clock that nodes share. Each process begins an era of its own, and leaves it for that of the running nodes.
-// The number is the wall time of that beginning, and only breaks ties: no order of values depends on a wall clock.
+// The number is the wall time of that beginning. It orders only the values of eras that have ended, which come from files.
 type era int64
 
 const (
@@ -49,6 +46,11 @@ func (c *clock) now() int64 {
 
 	c.read = elapsed
 	return max(int64(elapsed)+c.offset, c.last)
+}
+
+// isSinceStart reports whether a stamp was made after this process began.
+func (c *clock) isSinceStart(s stamp) bool {
+	return s.era == c.era && (s.origin == c.origin || s.time >= c.offset)
 }
 
 // datesBack reports whether the last reading was just after a pause.
@@ -102,5 +104,5 @@ func (c *clock) compare(a, b stamp) int {
 	case b.era == c.era:
 		return -1
 	}
-	return cmp.Compare(a.era, b.era)
+	return a.compareEnded(b)
 }

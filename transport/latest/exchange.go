@@ -1,31 +1,28 @@
 package latest
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
-	"floe/cluster/atomicfile"
-	"floe/cluster/helddir"
 	"floe/cluster/wake"
 	"floe/fsm"
 )
 
 const (
-	fileName = "latest-values"
-
 	// checkEvery is how often the clock is read while a topic has the policy. It is well below minPause.
 	checkEvery = 250 * time.Millisecond
 	beatEvery  = time.Second
-	// refreshEvery is the least time between two passes over the topics. The state may change thousands of times per second.
+	// refreshEvery is the least time between two checks of the view. The state may change thousands of times per second.
 	refreshEvery = 10 * time.Millisecond
+
+	// saveEvery is the time between two writes, unless a stable value has changed. saveRest is the least pause between them.
+	saveEvery = time.Second
+	saveRest  = 100 * time.Millisecond
+	// maxSaveRetry limits the pause after a failed write, whose retry writes all values.
+	maxSaveRetry = 10 * time.Second
 )
 
 // Cluster is the part of the cluster that an [Exchange] needs. *cluster.Node implements it.
@@ -33,6 +30,7 @@ type Cluster interface {
 	ID() string
 	View() *fsm.View
 	Changed() <-chan struct{}
+	Read(ctx context.Context) (*fsm.View, error)
 	LeaderID() string
 	LeaderChanged() <-chan struct{}
 	Term() uint64
@@ -50,41 +48,39 @@ type ExchangeConfig struct {
 	Log hclog.Logger
 }
 
-// Exchange connects a store to its cluster. While any topic has the policy, it keeps a stream from each other member.
+// Exchange connects a store to its cluster and to its disk. While any topic has the policy, it keeps a stream from each other member.
 type Exchange struct {
 	config ExchangeConfig
 	store  *Store
 	// greeted fires when another node opens a stream. It may have just started, so the stream from it waits no longer.
 	greeted wake.Broadcast
 
+	// stopping makes the saver write its last record, and saved is closed once it has ended.
+	stopping wake.Signal
+	saved    chan struct{}
+
 	mu    sync.Mutex
 	peers map[string]*peer
-	// unloaded is the rest of the file, or nil once that is deleted.
-	unloaded *saved
 }
 
-// NewExchange returns an exchange for a store that is not in use yet. It reads the values of the last stop.
+// NewExchange returns an exchange for a store that is not in use yet. It reads the node's files.
 func NewExchange(config ExchangeConfig) *Exchange {
-	e := &Exchange{config: config, store: config.Store, peers: map[string]*peer{}}
+	f := directory(config.Dir).read()
+	if f.damage != "" {
+		config.Log.Error("the saved latest values are not used", "problem", f.damage)
+	}
+	config.Store.resume(config.Cluster.ID(), f)
 
-	content, err := os.ReadFile(e.path())
-	if err == nil {
-		e.unloaded, err = decodeSaved(content)
-	}
-	if err == nil {
-		e.store.succeed(e.unloaded)
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		e.config.Log.Error("the latest values of the last stop cannot be read", "file", e.path(), "error", err)
-	}
-	return e
+	return &Exchange{config: config, store: config.Store, peers: map[string]*peer{}, stopping: wake.NewSignal(), saved: make(chan struct{})}
 }
 
-func (e *Exchange) path() string { return filepath.Join(e.config.Dir, fileName) }
-
-// Run follows the cluster until ctx is done, and returns nil.
+// Run follows the cluster until ctx is done, and returns nil. It does not wait for a write, which can hang with its disk; see
+// [Exchange.Stop].
 func (e *Exchange) Run(ctx context.Context) error {
 	var streams sync.WaitGroup
 	defer streams.Wait()
+	streams.Go(func() { e.loadWhenCurrent(ctx) })
+	go e.keepSaving(ctx)
 
 	var beaten time.Time
 	var followed *fsm.View
@@ -98,7 +94,7 @@ func (e *Exchange) Run(ctx context.Context) error {
 		if view != followed {
 			followed = view
 			e.store.refresh()
-			e.loadFile()
+			e.store.load(false)
 			e.followMembers(ctx, view, &streams)
 		}
 		if began.Sub(beaten) >= beatEvery {
@@ -130,28 +126,60 @@ func (e *Exchange) followLeader() {
 	e.store.setRole(next, c.Term(), withoutLeader)
 }
 
-// loadFile deletes the file once its values are loaded. After a crash, it would bring back values that were replaced since.
-func (e *Exchange) loadFile() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.unloaded == nil {
-		return
+// loadWhenCurrent loads the files even if the view stays behind them, as it does after a recovery that has dropped changes.
+func (e *Exchange) loadWhenCurrent(ctx context.Context) {
+	for wake.After(ctx, checkEvery) && !e.store.load(false) {
+		if _, err := e.config.Cluster.Read(ctx); err == nil {
+			e.store.load(true)
+		}
+	}
+}
+
+// keepSaving writes the changes until ctx is done, or until it has written the last record of a stop.
+func (e *Exchange) keepSaving(ctx context.Context) {
+	defer close(e.saved)
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() {
+		wake.On(running, e.stopping)
+		stop()
+	}()
+
+	j, backoff := &e.store.journal, wake.Backoff{Min: saveEvery, Max: maxSaveRetry}
+	var began time.Time
+	failing := false
+	for wake.On(running, j.due) && wake.After(running, saveEvery-time.Since(began), j.urgent) {
+		began = time.Now()
+		select { // this write serves it
+		case <-j.urgent:
+		default:
+		}
+
+		err := e.store.save(directory(e.config.Dir), false)
+		if err != nil && !failing {
+			e.config.Log.Error("the latest values cannot be saved; their files are deleted until a write succeeds", "error", err)
+		}
+		failing = err != nil
+		if failing {
+			wake.After(running, backoff.Next())
+		} else {
+			backoff.Reset()
+			wake.After(running, saveRest)
+		}
 	}
 
-	err := e.store.load(e.unloaded)
-	if len(e.unloaded.frames) == 0 {
-		e.unloaded = nil
-		err = cmp.Or(err, helddir.Remove(e.path()), atomicfile.SyncDir(e.config.Dir))
+	if ctx.Err() != nil {
+		return
 	}
-	if err != nil {
-		e.config.Log.Error("the latest values of the last stop cannot be loaded", "file", e.path(), "error", err)
+	if err := e.store.save(directory(e.config.Dir), true); err != nil {
+		e.config.Log.Error("the latest values cannot be saved, so only the other nodes have them", "error", err)
 	}
 }
 
 // AwaitValues returns once this node has the values of all members that it can reach, or when ctx is done. [Exchange.Run] must be
 // running.
 func (e *Exchange) AwaitValues(ctx context.Context) {
-	e.loadFile()
+	e.store.load(false)
 	for {
 		progress := e.store.progress.Next()
 		if e.hasHeardAll() || !wake.On(ctx, progress) {
@@ -160,35 +188,24 @@ func (e *Exchange) AwaitValues(ctx context.Context) {
 	}
 }
 
-// Stop gives the values to the other nodes, or else writes them to a file. It waits for those nodes until ctx is done. No event may
-// be published afterwards, and [Exchange.Run] must still be running.
+// Stop gives the values to the other nodes, and saves them. It waits for both until ctx is done. No event may be published afterwards,
+// and [Exchange.Run] must still be running.
 func (e *Exchange) Stop(ctx context.Context) {
+	handingOver := ctx
+	if deadline, limited := ctx.Deadline(); limited { // a silent node must leave time for the disk
+		var cancel context.CancelFunc
+		handingOver, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+
 	e.store.beginStop()
-	taken := e.awaitHandOver(ctx)
-
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	rest := e.unloaded
-	e.unloaded = nil
-	if taken {
-		return // a file that is not loaded yet stays as it is
-	}
-
-	f := e.store.save()
-	if rest != nil {
-		f.frames = append(f.frames, rest.frames...)
-	}
-	if err := atomicfile.Write(e.path(), f.encode()); err != nil {
-		e.config.Log.Error("the latest values are lost, because no other node has taken them and they cannot be saved", "error", err)
-	}
-}
-
-func (e *Exchange) awaitHandOver(ctx context.Context) bool {
 	for {
 		progress := e.store.progress.Next()
-		taken, final := e.store.handedOver()
-		if final || !wake.On(ctx, progress) {
-			return taken
+		if e.store.isHandedOver() || !wake.On(handingOver, progress) {
+			break
 		}
 	}
+
+	e.stopping.Notify()
+	wake.On(ctx, e.saved)
 }

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,6 +23,8 @@ type network struct {
 	cluster *fakecluster.Cluster
 	dirs    map[string]string
 	leader  string
+	// hasQuorum lets linearizable reads succeed.
+	hasQuorum atomic.Bool
 
 	mu      sync.Mutex
 	running map[string]*runningNode
@@ -42,9 +43,20 @@ type runningNode struct {
 func testNetwork(t *testing.T, test func(*network)) {
 	virtual.Test(t, func(t *testing.T) {
 		n := &network{t: t, leader: "n1", cluster: newCluster(t, "c", "a"), running: map[string]*runningNode{},
-			dirs: map[string]string{"n1": t.TempDir(), "n2": t.TempDir()}, members: []fsm.Server{{ID: "n1"}, {ID: "n2"}}}
+			dirs: map[string]string{"n1": t.TempDir(), "n2": t.TempDir(), "n3": t.TempDir()}}
+		n.setVoters("n1", "n2")
 		test(n)
 	})
+}
+
+func (n *network) setVoters(ids ...string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.members = nil
+	n.view = nil
+	for _, id := range ids {
+		n.members = append(n.members, fsm.Server{ID: id, Voter: true})
+	}
 }
 
 func (n *network) View() *fsm.View {
@@ -69,6 +81,13 @@ func (m member) LeaderID() string                   { return m.leader }
 func (m member) LeaderChanged() <-chan struct{}     { return nil }
 func (m member) Term() uint64                       { return 1 }
 func (m member) LastContact() (time.Duration, bool) { return 0, true }
+
+func (m member) Read(context.Context) (*fsm.View, error) {
+	if !m.hasQuorum.Load() {
+		return nil, errors.New("no quorum")
+	}
+	return m.View(), nil
+}
 
 // start returns once the node would serve clients.
 func (n *network) start(id string) *runningNode {
@@ -145,13 +164,6 @@ func (p pipe) WriteFrame(parts ...[]byte) error {
 	}
 }
 
-func (n *network) wantFile(id string, want bool) {
-	n.t.Helper()
-	if _, err := os.Stat(filepath.Join(n.dirs[id], fileName)); (err == nil) != want {
-		n.t.Errorf("the file of %s: %v; want it to exist: %t", id, err, want)
-	}
-}
-
 func TestStartHasTheValuesOfARunningNodeAndChangesComeAtOnce(t *testing.T) {
 	testNetwork(t, func(n *network) {
 		n1 := n.start("n1")
@@ -167,61 +179,6 @@ func TestStartHasTheValuesOfARunningNodeAndChangesComeAtOnce(t *testing.T) {
 		if !n1.Sends() || n2.Sends() {
 			n.t.Error("not only the leader sends")
 		}
-	})
-}
-
-func TestOnlyTheLastNodeToStopWritesAFile(t *testing.T) {
-	testNetwork(t, func(n *network) {
-		n1, n2 := n.start("n1"), n.start("n2")
-		n1.put("a", "k.go=1", "l.go=2")
-		n1.stop()
-		n2.stop()
-		n.wantFile("n1", false)
-		n.wantFile("n2", true)
-
-		n1 = n.start("n1")
-		n1.put("a", "k.go=newer")
-		n2 = n.start("n2")
-		n.wantFile("n2", false)
-		time.Sleep(time.Second)
-		n1.wantValues("a", "k.go=newer l.go=2")
-		n2.wantValues("a", "l.go=2 k.go=newer")
-	})
-}
-
-func TestFileWaitsForAViewThatHasItsTopic(t *testing.T) {
-	testNetwork(t, func(n *network) {
-		behind := n.cluster
-		n.cluster = newCluster(n.t, "c", "a", "new")
-		n1 := n.start("n1")
-		n1.put("a", "k.go=1")
-		n1.put("new", "k.go=2")
-		n1.stop()
-
-		n.cluster = behind
-		n1 = n.start("n1")
-		n1.wantValues("a", "k.go=1")
-		n1.put("a", "k.go=3")
-		n1.stop()
-
-		n1 = n.start("n1")
-		n.wantFile("n1", true)
-		commit(n.t, behind, fsm.CreateTopic{Name: "new"})
-		time.Sleep(time.Second)
-		n1.wantValues("a", "k.go=3")
-		n1.wantValues("new", "k.go=2")
-		n.wantFile("n1", false)
-	})
-}
-
-func TestFileOfAnotherClusterIsNotLoaded(t *testing.T) {
-	testNetwork(t, func(n *network) {
-		n1 := n.start("n1")
-		n1.put("a", "k.go=1")
-		n1.stop()
-
-		n.cluster, n.view = newCluster(n.t, "another", "a"), nil
-		n.start("n1").wantValues("a", "")
 	})
 }
 
@@ -245,9 +202,7 @@ func TestFormerMemberIsReadUntilItsClientsHaveMoved(t *testing.T) {
 	testNetwork(t, func(n *network) {
 		n1, n2 := n.start("n1"), n.start("n2")
 		time.Sleep(time.Second)
-		n.mu.Lock()
-		n.members = n.members[:1]
-		n.mu.Unlock()
+		n.setVoters("n1")
 		commit(n.t, n.cluster, fsm.Barrier{})
 
 		time.Sleep(departureTime - time.Second)
@@ -310,25 +265,13 @@ func TestEraAfterARestartFollowsThatOfTheFile(t *testing.T) {
 		n1.lock()
 		n1.clock.era += era(time.Hour) // its wall clock was ahead
 		n1.unlock()
-		n1.put("a", "k.go=1")
+		time.Sleep(time.Minute)
+		last, _ := n1.Put(n1.target("a"), event("k.go=1"), nil)
 		n1.stop()
 
-		if restarted := n.start("n1"); restarted.clock.era <= n1.clock.era {
-			n.t.Errorf("the era is %d after %d", restarted.clock.era, n1.clock.era)
+		if restarted := n.start("n1"); int64(restarted.clock.era) <= last.stamp.wallTime() {
+			n.t.Errorf("the era is %d after a value of %d", restarted.clock.era, last.stamp.wallTime())
 		}
-	})
-}
-
-func TestStopSavesTheValuesIfTheOtherNodeDoesNotAnswer(t *testing.T) {
-	testNetwork(t, func(n *network) {
-		n1 := n.start("n1")
-		n1.put("a", "k.go=1")
-		n1.addOutlet()
-
-		ctx, cancel := context.WithTimeout(n1.ctx, time.Second)
-		defer cancel()
-		n1.Stop(ctx)
-		n.wantFile("n1", true)
 	})
 }
 

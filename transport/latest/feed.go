@@ -1,6 +1,7 @@
 package latest
 
 import (
+	"slices"
 	"time"
 
 	"floe/topics"
@@ -25,6 +26,9 @@ type role struct {
 	// aloneSince is the time of the last contact with a leader.
 	aloneSince int64
 }
+
+// Lead makes a store without an [Exchange] act as the leader's.
+func (s *Store) Lead() { s.setRole(leading, 1, 0) }
 
 // setRole follows Raft. withoutLeader is how long ago the node has last heard a leader.
 func (s *Store) setRole(next duty, term uint64, withoutLeader time.Duration) {
@@ -94,6 +98,13 @@ func (s *Store) repeatAll() {
 // FeedsDue returns a signal for one reader. It means that feeds may have values to send, although the watcher was told of no change.
 func (s *Store) FeedsDue() <-chan struct{} { return s.due }
 
+// Leads reports whether this node is the leader.
+func (s *Store) Leads() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.role.duty == leading
+}
+
 // Sends reports whether this node's feeds may have values: it is the leader, or has none.
 func (s *Store) Sends() bool {
 	s.mu.Lock()
@@ -109,12 +120,10 @@ type Feed struct {
 	isLink bool
 	cost   int32 // of a link
 
-	topic *topic
-	round uint64
-	// sent is the position up to which values were taken, and answered the one before the last take.
-	sent, answered uint64
-	// began is the end of the changes when the round began. Only later gaps are skips.
-	began uint64
+	topic  *topic
+	round  uint64
+	cursor cursor
+	taking feedTaker // the last take
 }
 
 // SubscriberFeed returns the feed of the subscription with that serial.
@@ -143,16 +152,20 @@ func (f *Feed) follow() bool {
 	t := s.find(f.id.topic)
 	if t == nil || s.role.duty == following {
 		f.topic = nil
+		f.cursor = cursor{}
+		f.taking = feedTaker{}
 		return false
 	}
 
+	if t != f.topic {
+		f.cursor = cursor{position: t.changes.end, after: t.changes.end}
+		f.taking = feedTaker{}
+	}
 	if t != f.topic || f.round != s.role.round || t.repeats[f.id.serial] {
 		delete(t.repeats, f.id.serial)
 		f.topic = t
 		f.round = s.role.round
-		f.sent = 0
-		f.answered = 0
-		f.began = t.changes.end
+		f.cursor.beginRepeat(t)
 	}
 	return true
 }
@@ -162,67 +175,95 @@ func (f *Feed) carries(v *Value) bool {
 	if s.role.duty == alone && (v.stamp.origin != s.clock.origin || v.stamp.time < s.role.aloneSince) {
 		return false
 	}
-	return !f.isLink || v.crosses(f.cost)
-}
-
-// pass moves the feed to a position.
-func (f *Feed) pass(position uint64) {
-	if from := max(f.sent, f.began); position > from {
-		f.store.stats.SkippedForReceivers += position - from - 1
-	}
-	f.sent = position
+	return !f.isLink || v.Crosses(f.cost)
 }
 
 // More reports whether Take would return a value.
 func (f *Feed) More() bool {
 	f.store.lock()
 	defer f.store.unlock()
-	if !f.follow() {
-		return false
-	}
-
-	for position, slot := range f.topic.changes.after(f.sent) {
-		if f.carries(&slot.value) {
-			return true
-		}
-		f.pass(position)
-	}
-	return false
+	return f.follow() && f.cursor.hasMore(f.topic, f.carries)
 }
 
 // Take returns the next values that the receiver lacks: at most maxValues, with at most maxBytes unless there is only one. A
 // subscriber gets only one of each key, because it may run concurrent calls in any order.
-func (f *Feed) Take(maxValues, maxBytes int) (values []Value) {
+func (f *Feed) Take(maxValues, maxBytes int) []Value {
+	values, restored := f.take(maxValues, maxBytes)
+	for _, i := range restored {
+		values[i].Tail = markedRestored(values[i].Tail)
+	}
+	return values
+}
+
+// take also returns the indexes of the values that need restoredEntry.
+func (f *Feed) take(maxValues, maxBytes int) (values []Value, restored []int) {
 	s := f.store
 	s.lock()
 	defer s.unlock()
 	if !f.follow() {
-		return nil
+		return nil, nil
 	}
 
 	s.takes++
-	f.answered = f.sent
-	for position, slot := range f.topic.changes.after(f.sent) {
-		if f.carries(&slot.value) {
-			maxBytes -= len(slot.value.Tail)
-			isFull := len(values) >= maxValues || len(values) > 0 && maxBytes < 0
-			if isFull || !f.isLink && slot.key.take == s.takes {
-				break
-			}
-			slot.key.take = s.takes
-			values = append(values, slot.value)
-		}
-		f.pass(position)
+	f.taking = feedTaker{feed: f, slots: f.taking.slots[:0], valuesLeft: maxValues, bytesLeft: maxBytes}
+	c := &f.cursor
+	if len(c.keys) > 0 { // the rest of a sweep may have nothing, so another one can follow
+		c.read(&f.taking)
 	}
-	return values
+	if len(c.keys) == 0 {
+		s.stats.SkippedForReceivers += c.skipped()
+		c.beginSweep(f.topic)
+		c.read(&f.taking)
+	}
+	s.stats.SkippedForReceivers += c.skipped()
+
+	values = slices.Grow(values, len(f.taking.slots))
+	for i, slot := range f.taking.slots {
+		values = append(values, slot.value)
+		if f.marks(&slot.value) {
+			restored = append(restored, i)
+		}
+	}
+	return values, restored
+}
+
+// marks reports whether the receiver is to learn that a value has come from a file.
+func (f *Feed) marks(v *Value) bool {
+	return f.isLink && (v.restored || v.stamp.era != f.store.clock.era)
+}
+
+// feedTaker is the [taker] of [Feed.Take].
+type feedTaker struct {
+	feed                  *Feed
+	slots                 []*slot
+	valuesLeft, bytesLeft int
+}
+
+func (t *feedTaker) wants(v *Value) bool { return t.feed.carries(v) }
+func (t *feedTaker) admits(k *key) bool  { return t.feed.isLink || k.take != t.feed.store.takes }
+func (t *feedTaker) isFull() bool        { return t.valuesLeft <= 0 || len(t.slots) > 0 && t.bytesLeft <= 0 }
+
+func (t *feedTaker) take(s *slot) bool {
+	t.bytesLeft -= len(s.value.Tail)
+	if t.feed.marks(&s.value) {
+		t.bytesLeft -= restoredSize
+	}
+	if t.valuesLeft <= 0 || len(t.slots) > 0 && t.bytesLeft < 0 {
+		return false
+	}
+
+	s.key.take = t.feed.store.takes
+	t.slots = append(t.slots, s)
+	t.valuesLeft--
+	return true
 }
 
 // Unanswered reports that the receiver may lack values of the last take. The next one has them, or what has replaced them.
 func (f *Feed) Unanswered() {
 	f.store.mu.Lock()
 	defer f.store.mu.Unlock()
-	f.began = max(f.began, f.sent) // those gaps are counted
-	f.sent = f.answered
+	f.cursor.pending = append(f.cursor.pending, f.taking.slots...)
+	f.taking.slots = f.taking.slots[:0]
 }
 
 // Restart reports that the receiver may have lost all values.

@@ -1,6 +1,9 @@
 package latest
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -46,7 +49,7 @@ func TestLinkCarriesWhatWasPublishedHereAndPassesItsCost(t *testing.T) {
 	costly, linked := event("costly.go=3"), event("linked.go=4")
 	costly.Cost, linked.Linked = 6, true
 	for _, v := range []Value{event("k.go=1"), event("k.stop=2"), costly, linked} {
-		if _, err := s.Put(s.id("a"), v, nil); err != nil {
+		if _, err := s.Put(s.target("a"), v, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -127,4 +130,68 @@ func TestNewRoundHasAllValuesEvenIfTheLastTakeComesBack(t *testing.T) {
 	f.More()
 	f.Unanswered()
 	wantTake(t, f, "k.go=1")
+}
+
+// slowSubscriber takes one value at a time, and calls between before each take. It returns the texts of the values.
+func slowSubscriber(f *Feed, takes int, between func(take int)) (got []string) {
+	for take := range takes {
+		between(take)
+		for _, v := range f.Take(1, frameBytes) {
+			got = append(got, textOf(v))
+		}
+	}
+	return got
+}
+
+func TestSlowSubscriberGetsEachOperationOfTheFastestKeyInEverySweep(t *testing.T) {
+	for _, keys := range []int{40, 2 * fewKeys} {
+		_, s := startStore(t)
+		s.Watch(func(Topic, any) {})
+		s.setRole(leading, 1, 0)
+		const sweeps = 5
+		got := slowSubscriber(s.SubscriberFeed(s.id("a"), 1), sweeps*keys, func(take int) {
+			s.put("a", fmt.Sprintf("%d.go=%d", 2*take%keys, take), fmt.Sprintf("%d.go=%d", (2*take+1)%keys, take))
+			s.put("a", fmt.Sprint("robot.battery=", take), fmt.Sprint("robot.pose=", take))
+		})
+
+		for _, name := range []string{"robot.battery=", "robot.pose=", "7.go="} {
+			late := slices.DeleteFunc(slices.Clone(got[keys:]), func(text string) bool { return !strings.HasPrefix(text, name) })
+			if len(late) < sweeps-2 || len(slices.Compact(late)) != len(late) {
+				t.Errorf("among %d keys, the later sweeps have %q", keys, late)
+			}
+		}
+	}
+}
+
+func TestNewValueDoesNotWaitBehindARepeat(t *testing.T) {
+	_, s := startStore(t)
+	s.setRole(leading, 1, 0)
+	const keys = 100
+	for key := range keys {
+		s.put("a", fmt.Sprintf("%d.go=old", key))
+	}
+
+	got := slowSubscriber(s.SubscriberFeed(s.id("a"), 1), 2*keys, func(take int) {
+		if take == 10 {
+			s.put("a", "99.stop=new", "5.go=new")
+		}
+	})
+	if early := strings.Join(got[10:15], " "); early != "99.go=old 99.stop=new 10.go=old 5.go=new 11.go=old" {
+		t.Errorf("after the changes, it gets %s", early)
+	}
+	if len(got) != keys+2 {
+		t.Errorf("it gets %d values, want each once: %q", len(got), got)
+	}
+}
+
+func TestUnansweredTakeReturnsWithWhatHasReplacedIt(t *testing.T) {
+	_, s := startStore(t)
+	s.put("a", "k.go=1", "k.stop=2", "l.go=3")
+	f := s.SubscriberFeed(s.id("a"), 1)
+	wantTake(t, f, "k.go=1 l.go=3")
+
+	f.Unanswered()
+	s.put("a", "k.go=4")
+	wantTake(t, f, "k.stop=2 l.go=3")
+	wantTake(t, f, "k.go=4")
 }

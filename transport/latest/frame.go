@@ -31,6 +31,7 @@ const (
 	flagForeign = 1 << iota
 	flagLinked
 	flagSource
+	flagRestored // v0.16.0 ignores it
 )
 
 var errFrame = errors.New("malformed frame of latest values")
@@ -88,26 +89,35 @@ func (s *slot) version() version { return version{s.value.stamp, s.arrivals.dige
 // frameWriter builds a frame of an outlet.
 type frameWriter struct {
 	frame []byte
-	topic *topic // of the last slot
+	topic period // of the last slot
 }
 
 func (w *frameWriter) isFull() bool { return len(w.frame) >= frameBytes }
 
-func (w *frameWriter) begin(kind byte, s *slot) {
-	if s.topic != w.topic {
-		w.topic = s.topic
-		w.frame = appendNumber(appendNumber(append(w.frame, recordTopic), uint64(s.topic.ID)), s.topic.since)
+func (w *frameWriter) begin(kind byte, topic period) {
+	if topic != w.topic {
+		w.topic = topic
+		w.frame = topic.append(append(w.frame, recordTopic))
 	}
 	w.frame = append(w.frame, kind)
 }
 
+func (p period) append(dst []byte) []byte {
+	return appendNumber(appendNumber(dst, uint64(p.id)), p.since)
+}
+
+func readPeriod(d *proto.Decoder) period {
+	return period{id: topics.ID(readNumber(d)), since: readNumber(d)}
+}
+
 func (w *frameWriter) addVersion(s *slot) {
-	w.begin(recordVersion, s)
+	w.begin(recordVersion, s.topic.period)
 	w.frame = proto.AppendInt64(s.value.stamp.append(proto.AppendString(w.frame, s.name)), s.arrivals.digest())
 }
 
-// addValue adds v, with the topic and the arrivals of its slot.
-func (w *frameWriter) addValue(s *slot, v *Value) {
+func (w *frameWriter) addSlot(s *slot) { w.addValue(s.topic.period, &s.value, s.arrivals) }
+
+func (w *frameWriter) addValue(topic period, v *Value, arrived arrivals) {
 	var flags byte
 	if v.Foreign {
 		flags |= flagForeign
@@ -118,14 +128,17 @@ func (w *frameWriter) addValue(s *slot, v *Value) {
 	if v.source != (valueID{}) {
 		flags |= flagSource
 	}
+	if v.restored {
+		flags |= flagRestored
+	}
 
-	w.begin(recordValue, s)
+	w.begin(recordValue, topic)
 	b := proto.AppendString(proto.AppendInt32(v.stamp.append(append(w.frame, flags)), v.Cost), v.Tail)
 	if flags&flagSource != 0 {
 		b = v.source.append(b)
 	}
-	b = append(b, byte(len(s.arrivals)))
-	for _, at := range s.arrivals {
+	b = append(b, byte(len(arrived)))
+	for _, at := range arrived {
 		b = at.append(b)
 	}
 	w.frame = b
@@ -135,6 +148,7 @@ func (w *frameWriter) addValue(s *slot, v *Value) {
 func readValue(d *proto.Decoder) (v Value, arrived arrivals) {
 	flags := d.Byte()
 	v = Value{Foreign: flags&flagForeign != 0, Linked: flags&flagLinked != 0, stamp: readStamp(d), Cost: d.Int32()}
+	v.restored = flags&flagRestored != 0
 	v.Tail = bytes.Clone(d.Bytes())
 	if flags&flagSource != 0 {
 		v.source = readID(d)

@@ -18,7 +18,8 @@ const noSurvey = math.MaxUint64
 // inlet is the end of a stream at which this node gets another's values. Its fields are guarded by Store.mu.
 type inlet struct {
 	store  *Store
-	origin origin      // of the other node
+	node   string      // the other node
+	origin origin      // of its process
 	ready  wake.Signal // next may have a frame
 	frames [][]byte    // to be sent
 
@@ -32,14 +33,14 @@ type inlet struct {
 }
 
 // addInlet takes the first frame of another node's outlet, which must be recent. The caller must close the result.
-func (s *Store) addInlet(frame []byte) (*inlet, error) {
+func (s *Store) addInlet(node string, frame []byte) (*inlet, error) {
 	h, err := readHello(frame)
 	if err != nil {
 		return nil, err
 	}
 
-	s.beginChange()
-	defer s.endChange(nil)
+	s.lock()
+	defer s.unlock()
 	if h.now.era != s.clock.era {
 		if !s.clock.yieldsTo(h.now.era, h.shared) {
 			return nil, errOtherEra
@@ -49,7 +50,7 @@ func (s *Store) addInlet(frame []byte) (*inlet, error) {
 	s.clock.shared = true
 	s.clock.hear(h.now.time)
 
-	added := &inlet{store: s, origin: h.now.origin, ready: wake.NewSignal()}
+	added := &inlet{store: s, node: node, origin: h.now.origin, ready: wake.NewSignal()}
 	s.inlets[added] = true
 	for i := range s.inlets {
 		if i == added {
@@ -116,8 +117,8 @@ func (i *inlet) next(dst []byte) ([]byte, error) {
 // handle takes a frame of the outlet.
 func (i *inlet) handle(frame []byte) error {
 	s := i.store
-	s.beginChange()
-	defer s.endChange(nil)
+	s.lock()
+	defer s.unlock()
 	if !s.inlets[i] {
 		return errEnded
 	}
@@ -162,8 +163,10 @@ func (i *inlet) isComplete() bool {
 	return i.hasAll()
 }
 
-// noteProgress answers the stopping nodes whose values this one has taken, or will not keep.
+// noteProgress follows whatever may have completed an inlet. It answers the stopping nodes whose values this one has taken, or will
+// not keep.
 func (s *Store) noteProgress() {
+	s.checkMajority()
 	for i := range s.inlets {
 		if i.isLeaving && (s.stopping || i.hasAll()) {
 			i.isLeaving = false
@@ -173,11 +176,11 @@ func (s *Store) noteProgress() {
 	s.progress.Fire()
 }
 
-// frameReader applies the records of an outlet's frame. The store must be locked for a change.
+// frameReader applies the records of an outlet's frame. The store must be locked.
 type frameReader struct {
 	store *Store
 	d     *proto.Decoder
-	inlet *inlet // nil for a frame of the file, which has only values
+	inlet *inlet
 
 	topic           *topic // of the following records; nil if the view lacks it or its period
 	hasUnknownTopic bool
@@ -194,8 +197,6 @@ func (r *frameReader) readRecords() error {
 			if err := r.readValue(); err != nil {
 				return err
 			}
-		case r.inlet == nil:
-			return errFrame
 		case kind == recordVersion:
 			r.readVersion()
 		case kind == recordRepeat:
@@ -211,8 +212,9 @@ func (r *frameReader) readRecords() error {
 }
 
 func (r *frameReader) readTopic() {
-	r.topic = r.store.open(topics.ID(readNumber(r.d)))
-	if since := readNumber(r.d); r.topic == nil || r.topic.since != since {
+	p := readPeriod(r.d)
+	r.topic = r.store.open(p.id)
+	if r.topic == nil || r.topic.period != p {
 		r.topic = nil
 		r.hasUnknownTopic = true
 	}
@@ -229,15 +231,11 @@ func (r *frameReader) readValue() error {
 		return nil
 	}
 
-	fromFile := r.inlet == nil
-	if fromFile && v.stamp.era == s.clock.era {
-		s.clock.hear(v.stamp.time)
-	}
 	s.name = appendName(s.name[:0], &parts)
-	s.merge(r.topic, s.name, v, arrived, fromFile)
+	s.merge(r.topic, s.name, v, arrived, false)
 
 	if len(s.fetching) > 0 {
-		id := slotID{r.topic.ID, string(s.name)}
+		id := slotID{r.topic.id, string(s.name)}
 		if s.clock.compare(v.stamp, s.fetching[id].stamp) >= 0 {
 			delete(s.fetching, id)
 		}
@@ -257,7 +255,7 @@ func (r *frameReader) readVersion() {
 		return
 	}
 
-	id := slotID{r.topic.ID, string(name)}
+	id := slotID{r.topic.id, string(name)}
 	if coming, found := s.fetching[id]; found && !s.adds(offered, coming) {
 		return
 	}

@@ -2,6 +2,7 @@ package latest
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -65,16 +66,26 @@ type testStore struct {
 	*Store
 	t    testing.TB
 	now  *time.Duration
-	seen []Value // by the watcher
+	seen []Value // by a subscriber of all topics that keeps up
 }
 
 // newTestStore returns a store of the era with that number, which is also its origin.
 func newTestStore(t testing.TB, view func() *fsm.View, now *time.Duration, number int) *testStore {
 	s := &testStore{t: t, now: now}
 	s.Store = NewStore(Config{View: view, elapsed: func() time.Duration { return *now }, era: era(number), origin: origin(number)})
-	s.Watch(func(_ Topic, values []Value, _ any) { s.seen = append(s.seen, values...) })
+	readers := map[Topic]*Reader{}
+	s.Watch(func(t Topic, _ any) {
+		if readers[t] == nil {
+			readers[t] = new(Reader)
+		}
+		s.seen, _ = s.Read(s.seen, readers[t], t, everything)
+	})
 	return s
 }
+
+var everything = Batch{Values: math.MaxInt, Bytes: math.MaxInt}
+
+func (s *testStore) target(topic string) Target { return Target{ID: s.id(topic), Name: topic} }
 
 func (s *testStore) id(topic string) topics.ID { return s.config.View().Graph.ID(topic) }
 
@@ -83,7 +94,7 @@ func (s *testStore) put(topic string, events ...string) {
 	s.t.Helper()
 	for _, text := range events {
 		*s.now += time.Millisecond
-		if _, err := s.Put(s.id(topic), event(text), nil); err != nil {
+		if _, err := s.Put(s.target(topic), event(text), nil); err != nil {
 			s.t.Fatalf("publish %.50s: %v", text, err)
 		}
 	}
@@ -96,11 +107,11 @@ func (s *testStore) wantValues(topic, want string) {
 	}
 }
 
-// wantSeen checks what the watcher has got since the last call.
+// wantSeen checks what that subscriber has got since the last call.
 func (s *testStore) wantSeen(want string) {
 	s.t.Helper()
 	if got := textsOf(s.seen); got != want {
-		s.t.Errorf("the watcher got %q, want %q", got, want)
+		s.t.Errorf("the subscriber got %q, want %q", got, want)
 	}
 	s.seen = nil
 }
@@ -117,7 +128,7 @@ type testStream struct {
 func connect(from, to *testStore) *testStream {
 	from.t.Helper()
 	o, first := from.addOutlet()
-	i, err := to.addInlet(first)
+	i, err := to.addInlet(from.journal.node, first)
 	if err != nil {
 		from.t.Fatal(err)
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"floe/fsm"
 	"floe/scripts/floetest/fakecluster"
-	"floe/topics"
 )
 
 // site is a cluster of the model. It plays the parts of Raft, the network, the [Exchange] and package delivery.
@@ -14,7 +14,10 @@ type site struct {
 	model   *model
 	name    string
 	cluster *fakecluster.Cluster
-	topic   topics.ID
+	views   []*fsm.View // the first has no topic
+	// Events are published on topic. A link from there to copy comes with the view of the index linkedAt.
+	topic, copy Target
+	linkedAt    uint64
 
 	nodes     []*modelNode
 	cuts      map[[2]*modelNode]bool
@@ -28,17 +31,26 @@ type site struct {
 	last     map[string]int // the number that each slot must at least end on
 	doubtful map[int]bool   // the events that were read just after a pause
 	savedIn  map[int][]era  // the eras under which an event was in a file
-	hasLost  bool           // the order of arrival need not be that of the stamps any more
+	// savedAfter has, for each event, those of its slot that a node has saved before it.
+	savedAfter map[int]map[int]bool
+	hasLost    bool // the order of arrival need not be that of the stamps any more
 }
 
 type modelNode struct {
 	site *site
 	name string
 	skew time.Duration // of its wall clock
+	view *fsm.View
+	disk *memoryDisk
+	// everSaved has the events that were on its disk, by slot.
+	everSaved map[string][]int
 
-	store *Store // nil while it is down
-	file  []byte
-	saved []Value // in file
+	process
+}
+
+// process is what ends with a crash.
+type process struct {
+	store *Store // nil while the node is down
 
 	frozenUntil, resumed time.Duration
 	stopBy               time.Duration // not 0 while it stops
@@ -46,8 +58,14 @@ type modelNode struct {
 	unread               []string
 	started              bool
 
-	plain []*state
-	feeds map[*modelReceiver]*modelFeed
+	wrote         time.Duration
+	isDue, urgent bool
+	// floor has the numbers that a majority had on their disks at the start. No subscriber may get lower ones.
+	floor map[string]int
+
+	plain     []*plainSubscriber
+	feeds     map[*modelReceiver]*modelFeed
+	localLink Reader
 }
 
 func (n *modelNode) String() string { return n.name }
@@ -67,63 +85,169 @@ func (n *modelNode) reads() bool {
 
 func newSite(m *model, name string, nodes int) *site {
 	s := &site{
-		model: m, name: name, cluster: newCluster(m.t, name, "state"), cuts: map[[2]*modelNode]bool{},
-		last: map[string]int{}, doubtful: map[int]bool{}, savedIn: map[int][]era{},
+		model: m, name: name, cluster: newCluster(m.t, name), cuts: map[[2]*modelNode]bool{},
+		last: map[string]int{}, doubtful: map[int]bool{}, savedIn: map[int][]era{}, savedAfter: map[int]map[int]bool{},
 	}
-	s.topic = s.cluster.View().Graph.ID("state")
 	for range nodes {
-		s.join()
+		s.addNode()
+	}
+	s.change(fsm.Barrier{})
+	s.change(fsm.CreateTopic{Name: "state"}, fsm.CreateTopic{Name: "copy"})
+	s.topic = Target{ID: s.cluster.View().Graph.ID("state")}
+	s.copy = Target{ID: s.cluster.View().Graph.ID("copy")}
+
+	for _, n := range s.nodes {
+		n.view = s.views[1]
+		n.start()
 	}
 	s.subscribeIce()
 	return s
 }
 
-func (s *site) join() {
-	n := &modelNode{site: s, name: fmt.Sprint(s.name, len(s.nodes)+1)}
+// change adds a view, which the nodes get once they hear the leader.
+func (s *site) change(ops ...fsm.Op) {
+	commit(s.model.t, s.cluster, ops...)
+	v := new(*s.cluster.View())
+	for _, n := range s.nodes {
+		v.Servers = append(v.Servers, fsm.Server{ID: n.name, Voter: true})
+	}
+	s.views = append(s.views, v)
+}
+
+func (s *site) addNode() *modelNode {
+	n := &modelNode{site: s, name: fmt.Sprint(s.name, len(s.nodes)+1), disk: new(memoryDisk), everSaved: map[string][]int{}}
 	s.nodes = append(s.nodes, n)
+	return n
+}
+
+func (s *site) join() {
+	n := s.addNode()
+	s.change(fsm.Barrier{})
+	n.view = s.views[len(s.views)-1]
+	s.forgetFloors()
 	n.start()
 }
 
+// forgetFloors follows whatever lets a majority lack what one had.
+func (s *site) forgetFloors() {
+	for _, n := range s.nodes {
+		n.floor = nil
+	}
+}
+
+func (s *site) linkLocally() {
+	s.change(fsm.Link{From: "state", To: "copy"})
+	s.linkedAt = s.cluster.View().Index
+	s.model.log("%s gets a local link", s.name)
+}
+
+func (n *modelNode) isLinked() bool { return n.site.linkedAt != 0 && n.view.Index >= n.site.linkedAt }
+
 func (n *modelNode) start() {
-	m := n.site.model
-	if m.random.IntN(3) == 0 {
+	s, m := n.site, n.site.model
+	if m.hasWrongClocks && m.random.IntN(3) == 0 {
 		n.skew = m.between(-time.Hour, time.Hour)
 	}
+	if m.now > 0 && m.random.IntN(8) == 0 { // it has yet to replay its log
+		n.view = s.views[0]
+	}
+	n.process = process{resumed: -time.Hour, heardLeader: m.now, floor: s.savedByMajority(), feeds: map[*modelReceiver]*modelFeed{}}
+
 	began, drift := m.now, m.between(-100, 100) // in parts per million
 	n.store = NewStore(Config{
-		View: n.site.cluster.View, era: era(2*time.Hour + m.now + n.skew + m.between(0, time.Millisecond)), origin: origin(m.random.Uint32()),
+		View: func() *fsm.View { return n.view }, Limit: s.memoryLimit(),
+		era: era(2*time.Hour + m.now + n.skew + m.between(0, time.Millisecond)), origin: origin(m.random.Uint32()),
 		elapsed: func() time.Duration { return m.now - began + (m.now-began)*drift/1e6 },
 	})
-	n.store.Watch(func(_ Topic, values []Value, _ any) {
-		for _, got := range n.plain {
-			got.add(values...)
-		}
-	})
-	m.log("%s starts in era %d", n, n.store.clock.era)
 
-	if n.file != nil {
-		f, err := decodeSaved(n.file)
-		if err != nil {
-			m.fail("%s cannot read its file: %v", n, err)
-		}
-		n.store.succeed(f)
-		if err := n.store.load(f); err != nil {
-			m.fail("%s cannot load its file: %v", n, err)
-		}
-		for _, v := range n.values() {
-			_, number := nameAndNumber(v)
-			n.site.savedIn[number] = append(n.site.savedIn[number], v.stamp.era)
-		}
+	f, err := n.disk.read()
+	if err != nil {
+		m.fail("%s cannot read its files: %v", n, err)
 	}
-	*n = modelNode{site: n.site, name: n.name, skew: n.skew, store: n.store, resumed: -time.Hour, heardLeader: m.now,
-		feeds: map[*modelReceiver]*modelFeed{}}
+	for _, saved := range f.values() {
+		_, number := nameAndNumber(saved.value)
+		s.savedIn[number] = append(s.savedIn[number], saved.value.stamp.era)
+	}
+	n.store.resume(n.name, f)
+	m.log("%s starts in era %d with %v", n, n.store.clock.era, n.saved().numbers)
+
+	n.store.load(false)
 	n.store.watchForPauses(true)
-	n.subscribe(n.site.topic)
+	n.subscribe()
+}
+
+// memoryLimit is used up from the start in some runs, apart from the reserve for the first value of each key.
+func (s *site) memoryLimit() int {
+	if s.model.hasFullMemory && s.name == "near" {
+		return 800
+	}
+	return 0
+}
+
+// keepSaving imitates [Exchange.keepSaving].
+func (n *modelNode) keepSaving() {
+	j, since := &n.store.journal, n.site.model.now-n.wrote
+	n.isDue = n.isDue || isNotified(j.due)
+	n.urgent = n.urgent || isNotified(j.urgent)
+	if n.isDue && (since >= saveEvery || n.urgent && since >= saveRest) {
+		n.save(false)
+	}
+}
+
+func isNotified(signal chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	default:
+		return false
+	}
+}
+
+func (n *modelNode) save(isFinal bool) {
+	s := n.site
+	n.wrote = s.model.now
+	n.isDue = false
+	n.urgent = false
+	if err := n.store.save(n.disk, isFinal); err != nil {
+		s.forgetFloors()
+		return
+	}
+
+	for name, number := range n.holds().numbers {
+		if slices.Contains(n.everSaved[name], number) {
+			continue
+		}
+		if s.savedAfter[number] == nil {
+			s.savedAfter[number] = map[int]bool{}
+		}
+		for _, former := range n.everSaved[name] {
+			s.savedAfter[number][former] = true
+		}
+		n.everSaved[name] = append(n.everSaved[name], number)
+	}
+}
+
+// crash may tear a write.
+func (n *modelNode) crash() {
+	m := n.site.model
+	m.log("%s crashes", n)
+	if n.runs() && !n.disk.isFull && m.random.IntN(2) == 0 {
+		n.disk.tear = m.random
+		_ = n.store.save(n.disk, false)
+		n.disk.tear = nil
+	}
+	n.end()
+}
+
+func (n *modelNode) end() {
+	held := n.holds()
+	n.store = nil
+	n.site.forgetLost(held)
 }
 
 func (n *modelNode) send(text string) {
 	switch {
-	case n.store == nil || n.stopBy != 0:
+	case n.store == nil || n.stopBy != 0 || n.view == n.site.views[0]:
 	case n.reads() && len(n.unread) == 0:
 		n.accept(text)
 	default:
@@ -138,13 +262,11 @@ func (s *site) reaches(a, b *modelNode) bool {
 func (s *site) fault() {
 	m := s.model
 	n, other := drawOne(m, s.nodes), drawOne(m, s.nodes)
-	switch lot := m.random.IntN(14); {
+	switch lot := m.random.IntN(18); {
 	case n.store == nil:
 		n.start()
 	case lot < 2:
-		m.log("%s crashes", n)
-		s.forgetLost(n)
-		n.store = nil
+		n.crash()
 	case lot < 4:
 		n.beginStop()
 	case lot < 5:
@@ -168,9 +290,31 @@ func (s *site) fault() {
 		clear(s.cuts)
 	case lot < 13 && len(s.nodes) < 5:
 		s.join()
+	case lot < 15:
+		s.cutPower()
+	case lot < 16:
+		n.disk.isFull = !n.disk.isFull && m.random.IntN(2) == 0
+		m.log("the disk of %s is full: %t", n, n.disk.isFull)
+	case lot < 17 && s.linkedAt == 0 && !m.hasFullMemory:
+		s.linkLocally()
 	default:
-		n.subscribe(s.topic)
+		n.subscribe()
 		s.subscribeIce()
+	}
+}
+
+// cutPower crashes all nodes, and starts some of them at once.
+func (s *site) cutPower() {
+	for _, n := range s.nodes {
+		if n.store != nil {
+			n.crash()
+		}
+	}
+	s.model.run(modelGap)
+	for _, n := range s.nodes {
+		if s.model.random.IntN(3) > 0 {
+			n.start()
+		}
 	}
 }
 
@@ -206,23 +350,25 @@ func (n *modelNode) beginStop() {
 
 func (n *modelNode) endStop() {
 	s := n.site
-	taken, final := n.store.handedOver()
-	if !final && s.model.now < n.stopBy {
+	if !n.store.isHandedOver() && s.model.now < n.stopBy {
 		return
 	}
 
-	s.model.log("%s has stopped; its values are taken: %t", n, taken)
-	if !taken {
-		n.file, n.saved = n.store.save().encode(), n.values()
-		s.hasLost = true
+	s.model.log("%s has stopped; its values are taken: %t", n, n.store.taken)
+	s.hasLost = s.hasLost || !n.store.taken
+	n.save(true)
+	held, saved := n.holds(), n.saved()
+	if !n.disk.isFull && n.store.journal.unloaded == nil && !saved.equal(held) && !s.model.hasWrongClocks && !s.hasLost {
+		s.model.fail("%s has saved %v of %v", n, saved, held)
 	}
-	n.store = nil
+	n.end()
 }
 
 func (s *site) heal() {
 	clear(s.cuts)
 	s.model.run(9 * time.Second) // pauses and stops end
 	for _, n := range s.nodes {
+		n.disk.isFull = false
 		if n.store == nil {
 			n.start()
 		}
@@ -246,9 +392,12 @@ func (s *site) tick() {
 			n.store.beat()
 		}
 		n.deliver()
+		n.servePlain()
+		n.keepSaving()
 		if m.random.IntN(5) == 0 { // a node learns late that its role has changed
 			n.followLeader()
 			n.dial()
+			n.fillLocalLink()
 		}
 		if n.stopBy != 0 {
 			n.endStop()
@@ -284,12 +433,66 @@ func (n *modelNode) followLeader() {
 	switch silence := s.model.now - n.heardLeader; {
 	case s.leader == n:
 		n.heardLeader = s.model.now
+		n.catchUp()
 		n.store.setRole(leading, s.term, 0)
 	case s.leader != nil && s.reaches(n, s.leader):
 		n.heardLeader = s.model.now
+		n.catchUp()
 		n.store.setRole(following, s.term, 0)
 	case silence > time.Second:
 		n.store.setRole(alone, s.term, silence)
+	}
+}
+
+func (n *modelNode) catchUp() {
+	if newest := n.site.views[len(n.site.views)-1]; n.view != newest {
+		n.view = newest
+		n.store.refresh()
+		n.store.load(false)
+	}
+}
+
+// fillLocalLink imitates the leader's part in a link within the cluster.
+func (n *modelNode) fillLocalLink() {
+	t, hasValues := n.store.Holding(n.site.topic.ID)
+	if !hasValues || !n.isLinked() || !n.store.Leads() {
+		n.localLink = Reader{}
+		return
+	}
+
+	values, _ := n.store.Read(nil, &n.localLink, t, everything)
+	for _, v := range values {
+		n.store.Copy(n.site.copy, v, nil)
+	}
+}
+
+// plainSubscriber is served by its own node, at its own pace.
+type plainSubscriber struct {
+	Reader
+	got  *state
+	pace int // in ticks for each value
+}
+
+func (n *modelNode) subscribe() {
+	n.plain = append(n.plain, &plainSubscriber{got: newState(), pace: drawOne(n.site.model, []int{1, 3, 20})})
+}
+
+func (n *modelNode) servePlain() {
+	s := n.site
+	t, hasValues := n.store.Holding(s.topic.ID)
+	for _, p := range n.plain {
+		if !hasValues || int(s.model.now/modelTick)%p.pace != 0 {
+			continue
+		}
+
+		values, _ := n.store.Read(nil, &p.Reader, t, Batch{Values: 1, Bytes: frameBytes})
+		p.got.add(values...)
+		for _, v := range values {
+			name, number := nameAndNumber(v)
+			if floor := n.floor[name]; s == s.model.near && number < floor && !s.mayLose(floor, v) {
+				s.model.fail("%s gives out %s, although a majority had saved %d before its start", n, textOf(v), floor)
+			}
+		}
 	}
 }
 
@@ -323,7 +526,7 @@ func (n *modelNode) dial() {
 		}
 
 		o, first := other.store.addOutlet()
-		i, err := n.store.addInlet(first)
+		i, err := n.store.addInlet(other.name, first)
 		if err != nil {
 			o.close()
 			continue
@@ -382,6 +585,7 @@ type modelReceiver struct {
 type modelFeed struct {
 	*Feed
 	inFlight []Value
+	era      era // of the node when it took them
 	due      time.Duration
 	// A link is connected to one process.
 	node  *modelNode
@@ -401,9 +605,9 @@ func (n *modelNode) deliver() {
 	for _, r := range s.receivers {
 		f := n.feeds[r]
 		if f == nil {
-			f = &modelFeed{Feed: n.store.SubscriberFeed(s.topic, r.serial)}
+			f = &modelFeed{Feed: n.store.SubscriberFeed(s.topic.ID, r.serial)}
 			if r.target != nil {
-				f.Feed = n.store.LinkFeed(s.topic, r.serial)
+				f.Feed = n.store.LinkFeed(s.topic.ID, r.serial)
 			}
 			n.feeds[r] = f
 		}
@@ -415,6 +619,7 @@ func (n *modelNode) deliver() {
 			f.arrive(m, r)
 		}
 		if f.inFlight = f.Take(1+m.random.IntN(5), frameBytes); f.inFlight != nil {
+			f.era = n.store.clock.era
 			f.due = m.now + drawOne(m, []time.Duration{0, 0, 0, modelGap, time.Second})
 		}
 	}
@@ -446,9 +651,16 @@ func (f *modelFeed) arrive(m *model, r *modelReceiver) {
 		return
 	}
 	for _, v := range f.inFlight {
-		_, err := f.store.Put(r.target.topic, Value{Tail: v.Tail, Linked: true}, nil)
-		if err == nil {
-			m.log("%s gets %s over the link", f.node, textOf(v))
+		name, number := nameAndNumber(v)
+		held := f.node.holds().numbers[name]
+		if _, err := f.store.Put(r.target.topic, Value{Tail: v.Tail, Linked: true}, nil); err != nil {
+			continue
+		}
+
+		m.log("%s gets %s over the link", f.node, textOf(v))
+		isFromFile := v.stamp.era != f.era || v.restored
+		if isFromFile && number < held && !m.hasWrongClocks && !m.near.doubtful[held] && !m.near.doubtful[number] {
+			m.fail("a file has taken %s back from %d to %s", f.node, held, textOf(v))
 		}
 	}
 }

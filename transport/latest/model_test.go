@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"floe/topics"
 )
 
 var modelSeeds = flag.Int("seeds", 150, "the number of runs of the model")
@@ -27,6 +25,8 @@ type model struct {
 
 	near, far *site // near has a link to far
 	published int
+
+	hasWrongClocks, hasFullMemory bool
 }
 
 const (
@@ -48,7 +48,7 @@ func TestEverySubscriberEndsOnTheLastValueOnceFaultsEnd(t *testing.T) {
 
 	for seed := range seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
-			m := &model{t: t, random: rand.New(rand.NewPCG(uint64(seed), 0))}
+			m := &model{t: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), hasWrongClocks: seed%2 == 1, hasFullMemory: seed%5 == 2}
 			m.near, m.far = newSite(m, "near", 3), newSite(m, "far", 2)
 			m.near.linkTo(m.far)
 			m.run(time.Second)
@@ -106,7 +106,7 @@ func (m *model) publish(n *modelNode) {
 	m.run(modelGap)
 	for range 1 + m.random.IntN(4) {
 		m.published++
-		n.send(fmt.Sprintf("%s.%s=%d", drawOne(m, modelKeys), drawOne(m, modelOperations), m.published))
+		n.send(fmt.Sprintf("%s.%s=%0*d", drawOne(m, modelKeys), drawOne(m, modelOperations), m.random.IntN(9), m.published))
 		m.run(drawOne(m, []time.Duration{0, 0, modelTick}))
 	}
 }
@@ -121,7 +121,8 @@ func (m *model) endFaults() {
 func (m *model) checkLinkHasCarriedAll() {
 	near, far := m.near.nodes[0].holds(), m.far.nodes[0].holds()
 	for name, number := range near.numbers {
-		if far.numbers[name] < number && !m.near.doubtful[far.numbers[name]] && !m.near.doubtful[number] {
+		isOrderedByWrongClocks := m.hasWrongClocks && len(m.near.savedIn[number]) > 0
+		if far.numbers[name] < number && !m.near.doubtful[far.numbers[name]] && !m.near.doubtful[number] && !isOrderedByWrongClocks {
 			m.fail("the far site has %v, and the near one %v", far.numbers, near.numbers)
 		}
 	}
@@ -195,11 +196,12 @@ func (s *site) check() {
 		if got := n.holds(); !maps.Equal(got.numbers, held.numbers) || !maps.Equal(got.newest, held.newest) {
 			m.fail("%s has %v, and %s has %v", n, got, s.nodes[0], held)
 		}
-		for _, got := range n.plain {
-			if !got.equal(held) {
-				m.fail("a subscriber at %s ends on %v, want %v", n, got, held)
+		for _, p := range n.plain {
+			if !p.got.equal(held) {
+				m.fail("a subscriber at %s ends on %v, want %v", n, p.got, held)
 			}
 		}
+		n.checkLocalLink(held)
 	}
 	for _, r := range s.receivers {
 		if r.got != nil && !r.got.equal(held) {
@@ -222,14 +224,46 @@ func (s *site) check() {
 	}
 }
 
-// lostToAnotherEra reports whether an event was in a file, and a slot has a value of another era. Nothing can order those.
-func (s *site) lostToAnotherEra(name string, number int) bool {
-	for _, v := range s.nodes[0].values() {
-		if held, _ := nameAndNumber(v); held == name {
-			return slices.ContainsFunc(s.savedIn[number], func(e era) bool { return e != v.stamp.era })
+func (n *modelNode) checkLocalLink(source *state) {
+	s, copied := n.site, newState()
+	values := n.store.Values(s.copy.ID)
+	copied.add(values...)
+	for name, number := range source.numbers {
+		if s.linkedAt == 0 || copied.numbers[name] >= number {
+			continue
+		}
+		if v := valueOf(values, name); v == nil || !s.mayLose(number, *v) {
+			s.model.fail("the target of the local link has %v at %s, and its source %v", copied, n, source)
 		}
 	}
-	return false
+}
+
+func valueOf(values []Value, name string) *Value {
+	for i := range values {
+		if held, _ := nameAndNumber(values[i]); held == name {
+			return &values[i]
+		}
+	}
+	return nil
+}
+
+// lostToAnotherEra is mayLose for the value that a slot ends on.
+func (s *site) lostToAnotherEra(name string, number int) bool {
+	v := valueOf(s.nodes[0].values(), name)
+	return v != nil && s.mayLose(number, *v)
+}
+
+// mayLose reports whether an older value may win against an event. One of them must have come from a file of another era. With
+// right clocks, no node may have saved the event in place of that value.
+func (s *site) mayLose(number int, winner Value) bool {
+	_, older := nameAndNumber(winner)
+	if s.doubtful[number] || s.doubtful[older] {
+		return true
+	}
+
+	inOtherEra := slices.ContainsFunc(s.savedIn[number], func(e era) bool { return e != winner.stamp.era })
+	acrossEras := inOtherEra || len(s.savedIn[older]) > 0 && (winner.restored || s.model.hasWrongClocks)
+	return acrossEras && (s.model.hasWrongClocks || !s.savedAfter[number][older])
 }
 
 // accept publishes an event that the node has read.
@@ -239,11 +273,17 @@ func (n *modelNode) accept(text string) {
 	s.model.log("%s accepts %s: %v", n, text, err)
 
 	mayBeOld := s.model.now < n.resumed+catchUpTime+afterPause+2*modelTick
-	if err != nil && !(mayBeOld && errors.Is(err, ErrOutdated)) {
+	key, _, _ := strings.Cut(text, ".")
+	isNewKey := n.store.topics[s.topic.ID].keys[key] == nil
+	if err != nil && !(mayBeOld && errors.Is(err, ErrOutdated)) && !(isNewKey && errors.Is(err, ErrFull)) {
 		s.model.fail("%s refuses %s: %v", n, text, err)
 	}
 	if err != nil {
 		return
+	}
+
+	if n.isLinked() {
+		n.store.Copy(s.copy, v, nil)
 	}
 
 	name, number := nameAndNumber(v)
@@ -254,30 +294,72 @@ func (n *modelNode) accept(text string) {
 	}
 }
 
-// forgetLost excuses the values that only a crashing node has.
-func (s *site) forgetLost(crashing *modelNode) {
-	for name, number := range crashing.holds().numbers {
-		elsewhere := 0
-		for _, n := range s.nodes {
-			if n != crashing {
-				elsewhere = max(elsewhere, n.holds().numbers[name])
+// forgetLost excuses the values of an ended process that neither a disk nor another process has.
+func (s *site) forgetLost(held *state) {
+	remaining := map[string]int{}
+	for _, n := range s.nodes {
+		for _, has := range []*state{n.holds(), n.saved()} {
+			for name, number := range has.numbers {
+				remaining[name] = max(remaining[name], number)
 			}
 		}
-		if elsewhere < number {
+	}
+
+	for name, number := range held.numbers {
+		if remaining[name] < number {
 			s.hasLost = true
-			s.last[name] = min(s.last[name], elsewhere)
-			if s.doubtful[elsewhere] {
+			s.last[name] = min(s.last[name], remaining[name])
+			if s.doubtful[remaining[name]] {
 				delete(s.last, name)
 			}
 		}
 	}
 }
 
-func (n *modelNode) values() []Value {
-	if n.store == nil {
-		return n.saved
+// savedByMajority returns, for each slot, the greatest number that a majority of the disks have reached.
+func (s *site) savedByMajority() map[string]int {
+	all, floor := map[string][]int{}, map[string]int{}
+	for _, n := range s.nodes {
+		for name, number := range n.saved().numbers {
+			all[name] = append(all[name], number)
+		}
 	}
-	return n.store.Values(n.site.topic)
+
+	for name, numbers := range all {
+		slices.Sort(numbers)
+		if i := len(numbers) - len(s.nodes)/2 - 1; i >= 0 {
+			floor[name] = numbers[i]
+		}
+	}
+	return floor
+}
+
+// values returns the values in the node's memory, also those that it withholds.
+func (n *modelNode) values() (all []Value) {
+	if n.store == nil {
+		return nil
+	}
+
+	if f := n.store.journal.unloaded; f != nil {
+		all = valuesOf(f.values, n.site.topic)
+	}
+	if t := n.store.topics[n.site.topic.ID]; t != nil {
+		for _, k := range t.keyList {
+			for _, slot := range k.slots() {
+				all = append(all, slot.value)
+			}
+		}
+	}
+	return all
+}
+
+func valuesOf(all []savedValue, of Target) (values []Value) {
+	for _, saved := range all {
+		if saved.topic.id == of.ID {
+			values = append(values, saved.value)
+		}
+	}
+	return values
 }
 
 func (n *modelNode) holds() *state {
@@ -286,11 +368,13 @@ func (n *modelNode) holds() *state {
 	return held
 }
 
-// subscribe adds a subscriber that its own node serves.
-func (n *modelNode) subscribe(topic topics.ID) {
-	n.store.Freeze(func() {
-		got := newState()
-		got.add(n.store.Values(topic)...)
-		n.plain = append(n.plain, got)
-	})
+func (n *modelNode) saved() *state {
+	f, err := n.disk.read()
+	if err != nil {
+		n.site.model.fail("%s cannot read its files: %v", n, err)
+	}
+
+	saved := newState()
+	saved.add(valuesOf(f.values(), n.site.topic)...)
+	return saved
 }

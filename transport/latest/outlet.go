@@ -194,7 +194,7 @@ func (o *outlet) addChanges(w *frameWriter) (after uint64) {
 			break
 		}
 		if o.isOwn(slot) {
-			w.addValue(slot, &slot.value)
+			w.addSlot(slot)
 		} else if o.wants(slot) {
 			w.addVersion(slot)
 		}
@@ -208,7 +208,7 @@ func (o *outlet) addFetched(w *frameWriter) (after uint64) {
 		id := o.fetches[0]
 		o.fetches = o.fetches[1:]
 		if t := o.store.find(id.topic); t != nil && t.slots[id.name] != nil {
-			w.addValue(t.slots[id.name], &t.slots[id.name].value)
+			w.addSlot(t.slots[id.name])
 		}
 	}
 	return 0
@@ -231,6 +231,9 @@ func (o *outlet) addSurvey(w *frameWriter) (after uint64) {
 		o.surveyed = position
 	}
 
+	if o.store.journal.unloaded != nil { // the other node would take this one's values for complete
+		return after
+	}
 	o.surveying = false
 	w.frame = proto.AppendBool(appendNumber(append(w.frame, recordEnd), o.request), o.store.stopping)
 	return after
@@ -248,18 +251,18 @@ func (s *Store) beginStop() {
 	s.noteProgress()
 }
 
-// handedOver reports whether the values need no file, and whether that answer is final.
-func (s *Store) handedOver() (taken, final bool) {
+// isHandedOver reports whether a stop need not wait any longer: another node has all values, or none will take them.
+func (s *Store) isHandedOver() bool {
 	s.lock()
 	defer s.unlock()
-	if s.taken || s.stats.Values == 0 {
-		return true, true
+	if s.taken || s.stats.Values == 0 || s.journal.unloaded != nil {
+		return true
 	}
 
 	for o := range s.outlets {
 		if !o.declined {
-			return false, false
+			return false
 		}
 	}
-	return false, true
+	return true
 }

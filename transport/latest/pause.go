@@ -46,17 +46,17 @@ func (s *Store) hearsAllMembers() bool {
 	return len(s.inlets) >= len(s.view.Servers)-1
 }
 
-// beginPublish is beginChange for an event whose publisher can be refused.
-func (s *Store) beginPublish() {
+// lockForPublish is lock for an event whose publisher can be refused.
+func (s *Store) lockForPublish() {
 	for {
-		s.beginChange()
+		s.lock()
 		left := s.catchingUp()
 		if left == 0 {
 			return
 		}
 
 		progress := s.progress.Next()
-		s.endChange(nil)
+		s.unlock()
 		wake.After(context.Background(), left, progress)
 	}
 }

@@ -1,9 +1,9 @@
 // Package latest holds the values of the topics with the policy --latest: the last event of each operation and floe.key. Every
 // node has a copy. A publish replaces the value on its own node, and the nodes pass their changes on outside the Raft log.
 //
-// [Store] has the values and the rules. It does no I/O and starts no goroutine, and neither do its [Feed] for an Ice subscriber or
-// link, and its inlet and outlet, which are the two ends of a stream between nodes. [Exchange] runs the streams, and keeps the values
-// through a stop. DESIGN.md has the argument.
+// [Store] has the values and the rules. It does no I/O and starts no goroutine, and neither do its readers: a [Reader] for a NATS or
+// HTTP subscriber, a [Feed] for an Ice subscriber or link, and the inlet and outlet, which are the two ends of a stream between nodes.
+// [Exchange] runs the streams, and saves the values in files. DESIGN.md has the argument.
 package latest
 
 import (
@@ -11,6 +11,7 @@ import (
 	"hash/crc32"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -24,8 +25,11 @@ import (
 type Config struct {
 	// View returns the state of the local replica.
 	View func() *fsm.View
-	// Limit is the memory, in bytes, beyond which only small topics may grow. 0 means no limit.
+	// Limit is the memory, in bytes, beyond which only held keys and small topics may grow. 0 means no limit.
 	Limit int
+	// KeyOf returns the text of the named parameter of an event on a topic, or nil if its operation has no such parameter. It is
+	// required once a policy has a key.
+	KeyOf func(topic, parameter string, operation, encaps []byte) ([]byte, error)
 
 	// Tests replace these.
 	elapsed func() time.Duration
@@ -33,9 +37,9 @@ type Config struct {
 	origin  origin
 }
 
-// Watcher is told of each change of the values. The calls are in the order of the changes, and never overlap each other or a call
-// of [Store.Freeze]. via is what the publisher on this node has passed, or nil. A watcher must not keep the list, or change the store.
-type Watcher func(t Topic, values []Value, via any)
+// Watcher is told that values of a topic have changed, after the store is unlocked. Its calls may overlap. via is what the
+// publisher on this node has passed, or nil.
+type Watcher func(t Topic, via any)
 
 // Store holds one node's copy of the values. It is safe for concurrent use.
 type Store struct {
@@ -45,21 +49,21 @@ type Store struct {
 	// progress fires when a stream may have completed what a start or a stop waits for.
 	progress wake.Broadcast
 
-	// order is held through a change and its report to the watcher. It is taken before mu.
-	order sync.Mutex
-	news  []Value   // not yet reported
-	runs  []newsRun // divide news
-
-	// mu guards the rest, and the fields of feeds, inlets and outlets. Nothing else is locked while it is held.
+	// mu guards the rest, and the fields of readers, feeds, inlets and outlets. Nothing else is locked while it is held.
 	mu        sync.Mutex
 	view      *fsm.View // while mu is held
+	refreshed *fsm.View // only its graph and its periods; see refresh
 	clusterID string
 	checksum  uint32 // of clusterID
 	clock     clock
 	topics    map[topics.ID]*topic
+	opened    []topics.ID // since the last refresh
 	subjects  subjectTree
-	changes   changes // what other nodes read
-	name      []byte  // scratch
+	changes   changes    // what other nodes and the disk read
+	changed   []Topic    // not yet reported to the watcher
+	name      []byte     // scratch
+	batch     batchTaker // scratch
+	wallTime  timeText
 	stats     Stats
 	refusals  [causes]series
 
@@ -73,12 +77,13 @@ type Store struct {
 	fetching map[slotID]version
 	stopping bool
 	taken    bool // a node that runs on has all values of this stopping one
-}
 
-// newsRun is a number of consecutive news of one topic.
-type newsRun struct {
-	topic  Topic
-	values int
+	journal    journal
+	formerEras []stay
+	crash      crash
+	// lacksMajority is set from a start until the node has all values of a majority; see majority.go.
+	lacksMajority bool
+	withholds     bool // it has a value that it does not give out for that reason
 }
 
 // NewStore returns an empty store. Until it has an [Exchange], it behaves as a node without a leader.
@@ -89,10 +94,10 @@ func NewStore(config Config) *Store {
 		config.era = era(began.UnixNano() + rand.Int64N(int64(time.Millisecond)))
 		config.origin = origin(rand.Uint32())
 	}
-	config.Limit = cmp.Or(config.Limit, math.MaxInt)
+	config.Limit = cmp.Or(config.Limit, math.MaxInt/2)
 
 	return &Store{
-		config: config, watch: func(Topic, []Value, any) {}, due: wake.NewSignal(),
+		config: config, watch: func(Topic, any) {}, due: wake.NewSignal(),
 		clock:  clock{elapsed: config.elapsed, era: config.era, origin: config.origin},
 		topics: map[topics.ID]*topic{}, role: role{aloneSince: math.MinInt64 / 2},
 		inlets: map[*inlet]bool{}, outlets: map[*outlet]bool{}, fetching: map[slotID]version{},
@@ -118,35 +123,17 @@ func (s *Store) lock() {
 	s.endStreams()
 }
 
-func (s *Store) unlock() {
+func (s *Store) unlock() { s.unlockFor(nil) }
+
+// unlockFor releases mu, and then reports the changes that were made under it to the watcher.
+func (s *Store) unlockFor(via any) {
+	changed := append(make([]Topic, 0, 4), s.changed...)
+	s.changed = s.changed[:0]
 	s.view = nil
 	s.mu.Unlock()
-}
 
-// beginChange locks the store for a change of values.
-func (s *Store) beginChange() {
-	s.order.Lock()
-	s.lock()
-}
-
-// endChange reports the change to the watcher, and unlocks the store.
-func (s *Store) endChange(via any) {
-	s.unlock()
-	defer s.order.Unlock()
-
-	news := s.news
-	for _, run := range s.runs {
-		s.watch(run.topic, news[:run.values], via)
-		news = news[run.values:]
-	}
-
-	const keptNews = 4096
-	clear(s.news)
-	s.news = s.news[:0]
-	s.runs = s.runs[:0]
-	if cap(s.news) > keptNews {
-		s.news = nil
-		s.runs = nil
+	for _, t := range changed {
+		s.watch(t, via)
 	}
 }
 
@@ -164,7 +151,7 @@ func (s *Store) isCurrent(t *topic) bool {
 	if t.checked == s.view.Index {
 		return true
 	}
-	if name, _ := s.view.Graph.Name(t.ID); name != t.Name || s.view.LatestSince(name) != t.since {
+	if name, _ := s.view.Graph.Name(t.id); name != t.Name || s.view.LatestSince(name) != t.since {
 		return false
 	}
 
@@ -184,11 +171,14 @@ func (s *Store) open(id topics.ID) *topic {
 	}
 
 	t := &topic{
-		Topic: Topic{id, strings.Clone(name)}, since: since, checked: s.view.Index,
+		Topic: Topic{strings.Clone(name), period{id, since}}, keyedBy: s.view.PolicyOf(name).Key, checked: s.view.Index,
 		slots: map[string]*slot{}, keys: map[string]*key{},
 	}
 	s.topics[id] = t
 	s.subjects.add(t)
+	if s.refreshed != nil {
+		s.opened = append(s.opened, id)
+	}
 	return t
 }
 
@@ -199,13 +189,16 @@ func (s *Store) drop(t *topic) {
 	s.stats.Values -= len(t.slots)
 	s.stats.Bytes -= t.bytes
 
-	delete(s.topics, t.ID)
+	delete(s.topics, t.id)
 	s.subjects.remove(t, tokensOf(t))
 	for id := range s.fetching {
-		if id.topic == t.ID {
+		if id.topic == t.id {
 			delete(s.fetching, id)
 		}
 	}
+
+	s.journal.noteCleared(t.period)
+	*t = topic{Topic: t.Topic} // idle readers still point to it
 }
 
 // merge keeps v unless its slot has a newer value. arrived is what the sender knows of that slot's arrivals. relayed is set if v's
@@ -214,6 +207,7 @@ func (s *Store) merge(t *topic, name []byte, v Value, arrived arrivals, relayed 
 	slot := t.slots[string(name)]
 	formerSize := slot.size()
 	isNewer := slot == nil || s.clock.compare(v.stamp, slot.value.stamp) > 0
+	wasStable := slot == nil || v.stamp.era != slot.value.stamp.era || v.stamp.time-slot.value.stamp.time >= int64(stableAfter)
 	if slot == nil {
 		slot = t.addSlot(string(name))
 		s.stats.Values++
@@ -234,12 +228,16 @@ func (s *Store) merge(t *topic, name []byte, v Value, arrived arrivals, relayed 
 	s.stats.Bytes += slot.size() - formerSize
 	s.passOn(slot, relayed || slot.arrivals.digest() != arrived.digest())
 	s.announceFrom(slot)
+	if wasStable {
+		s.journal.hurry()
+	}
 }
 
-// passOn offers a slot to the other nodes.
+// passOn offers a slot to the other nodes and to the disk.
 func (s *Store) passOn(slot *slot, relayed bool) {
 	slot.relayed = relayed
 	s.changes.add(slot, &slot.inStore)
+	s.journal.noteChange()
 	for o := range s.outlets {
 		if o.wants(slot) {
 			o.ready.Notify()
@@ -250,58 +248,23 @@ func (s *Store) passOn(slot *slot, relayed bool) {
 // announceFrom gives subscribers and links a slot's value, and then repeats the newer values of its key.
 func (s *Store) announceFrom(first *slot) {
 	t := first.topic
-	if last := len(s.runs) - 1; last < 0 || s.runs[last].topic.ID != t.ID {
-		s.runs = append(s.runs, newsRun{topic: t.Topic})
-	}
-
 	for slot := first; slot != nil; slot = slot.newer {
-		t.changes.add(slot, &slot.inTopic)
-		s.news = append(s.news, slot.value)
-		s.runs[len(s.runs)-1].values++
-	}
-}
-
-// enterEra moves the stamps of the present era onto the clock of another, whose time is now.
-func (s *Store) enterEra(next era, now int64) {
-	former := s.clock.era
-	shift := s.clock.enter(next, now)
-	s.role.aloneSince += shift
-
-	for _, slot := range s.changes.after(0) {
-		at := slot.value.stamp
-		moved := stamp{era: next, time: at.time + shift, origin: at.origin}
-		switch {
-		case at.era == next:
-			s.clock.hear(at.time)
-		case at.era != former:
-		case s.clock.shared: // links may have carried it, and must recognize its repeat
-			slot.value.stamp = moved
-		default:
-			slot.value = slot.value.restamped(valueID{moved, s.checksum})
+		if slot != first {
+			slot.value.Publisher = 0 // its own publisher needs the repeat too
+		}
+		if s.mayGive(slot) {
+			t.changes.add(slot, &slot.inTopic)
+		} else {
+			s.withholds = true
 		}
 	}
 
-	for id, t := range s.topics {
-		if s.find(id) == nil {
-			continue
-		}
-		for _, k := range t.keys {
-			if moved := k.sort(&s.clock); moved {
-				s.announceFrom(k.slots()[0])
-			}
-		}
+	if last := len(s.changed) - 1; last < 0 || s.changed[last].period != t.period {
+		s.changed = append(s.changed, t.Topic)
 	}
-	s.endStreams()
 }
 
-// Freeze calls subscribe while no value changes. A subscriber that it adds, and gives the present values, misses no change.
-func (s *Store) Freeze(subscribe func()) {
-	s.order.Lock()
-	defer s.order.Unlock()
-	subscribe()
-}
-
-// Values returns the values of a topic, in the order in which a subscriber gets them.
+// Values returns the values of a topic that subscribers may get, in the order of their last change.
 func (s *Store) Values(id topics.ID) []Value {
 	s.lock()
 	defer s.unlock()
@@ -322,22 +285,52 @@ func (s *Store) Matching(pattern string) (found []Topic) {
 	s.lock()
 	defer s.unlock()
 	for _, t := range s.subjects.match(nil, pattern) {
-		if s.find(t.ID) != nil && len(t.slots) > 0 {
+		if s.find(t.id) != nil && len(t.slots) > 0 {
 			found = append(found, t.Topic)
 		}
 	}
 	return found
 }
 
+// Holding returns the topic with that id, if it has values.
+func (s *Store) Holding(id topics.ID) (_ Topic, hasValues bool) {
+	s.lock()
+	defer s.unlock()
+	if t := s.find(id); t != nil && len(t.slots) > 0 {
+		return t.Topic, true
+	}
+	return Topic{}, false
+}
+
 // refresh follows a change of the view. It frees the values that have ended, and requests those that had come too early.
 func (s *Store) refresh() {
 	s.lock()
 	defer s.unlock()
-	for id := range s.topics {
-		s.find(id)
-	}
+	s.dropEnded()
 	for i := range s.inlets {
 		i.retryEarly()
 	}
 	s.noteProgress()
+}
+
+// dropEnded visits all topics only if the policies have changed.
+func (s *Store) dropEnded() {
+	former := s.refreshed
+	s.refreshed = &fsm.View{Graph: s.view.Graph, LatestPeriods: s.view.LatestPeriods}
+	samePeriods := former != nil && slices.Equal(former.LatestPeriods, s.view.LatestPeriods)
+	if !samePeriods {
+		s.journal.hurry() // the files may have to begin or end
+	}
+
+	if samePeriods && len(s.topics) > 0 {
+		s.view.Graph.Compare(former.Graph, func(id topics.ID) { s.find(id) })
+		for _, id := range s.opened { // a topic that has come and gone is in neither graph
+			s.find(id)
+		}
+	} else {
+		for id := range s.topics {
+			s.find(id)
+		}
+	}
+	s.opened = nil
 }

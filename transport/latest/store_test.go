@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/cluster/finding"
 	"floe/fsm"
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/virtual"
@@ -43,23 +44,102 @@ func TestTopicHoldsTheLastEventOfEachOperationAndKey(t *testing.T) {
 
 func TestValueGetsAnIDInPlaceOfThePublishers(t *testing.T) {
 	_, s := startStore(t)
-	first, _ := s.Put(s.id("a"), event("k.go=1"), nil)
-	second, _ := s.Put(s.id("a"), Value{Tail: first.Tail}, nil)
+	first, _ := s.Put(s.target("a"), event("k.go=1"), nil)
+	second, _ := s.Put(s.target("a"), Value{Tail: first.Tail}, nil)
 
 	a, _ := proto.ParseTail(first.Tail)
 	b, _ := proto.ParseTail(second.Tail)
-	if b.Context.Len() != 2 || idOf(b.Context) == idOf(a.Context) || idOf(b.Context).stamp != second.stamp {
+	if b.Context.Len() != 3 || idOf(b.Context) == idOf(a.Context) || idOf(b.Context).stamp != second.stamp {
 		t.Errorf("the contexts are %q and %q", a.Context, b.Context)
 	}
-	if growth := len(first.Tail) - len(event("k.go=1").Tail); growth > IDOverhead {
-		t.Errorf("the id takes %d bytes, want at most %d", growth, IDOverhead)
+	if growth := len(first.Tail) - len(event("k.go=1").Tail); growth > Overhead {
+		t.Errorf("the id and the time take %d bytes, want at most %d", growth, Overhead)
+	}
+}
+
+func TestValueHasTheTimeAtWhichItFirstReachedANode(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		_, s := startStore(t)
+		far := newTestStore(t, newCluster(t, "far", "a").View, s.now, 7)
+		timeAt := func(s *testStore, ev Value) string {
+			v, err := s.Put(s.target("a"), ev, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(1500 * time.Millisecond)
+			parts, _ := proto.ParseTail(v.Tail)
+			text, _ := parts.Context.Lookup(timeEntry)
+			return string(text)
+		}
+
+		withoutTime, _ := proto.ParseTail(event("old.go=").Tail)
+		ofLastRelease := Value{}.stamped(&withoutTime, valueID{stamp{era: 1}, 1}, nil)
+		got := []string{
+			timeAt(s, event("k.go=")),
+			timeAt(s, Value{Tail: s.seen[0].Tail}),
+			timeAt(far, Value{Tail: s.seen[0].Tail, Linked: true}),
+			timeAt(far, Value{Tail: event("ordinary.go=").Tail, Linked: true}),
+			timeAt(far, Value{Tail: ofLastRelease.Tail, Linked: true}),
+		}
+		const first = "2000-01-01T00:00:00.000Z"
+		if want := []string{first, first, first, "2000-01-01T00:00:04.500Z", ""}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+type maxTail int
+
+func (limit maxTail) MaxTail(int32) int { return int(limit) }
+
+func TestPolicyWithAKeyTakesAMissingOneFromTheEvent(t *testing.T) {
+	c, s := startStore(t)
+	s.put("a", ".set=unkeyed")
+	commit(t, c, fsm.SetPolicy{Policy: fsm.Policy{Pattern: ">", Latest: true, Key: "name"}})
+	s.config.KeyOf = func(topic, parameter string, operation, encaps []byte) ([]byte, error) {
+		switch string(operation) {
+		case "set":
+			return fmt.Appendf(nil, "%s/%s/%s", topic, parameter, encaps[6:7]), nil
+		case "reset":
+			return nil, nil
+		}
+		return nil, errors.New("unknown operation")
+	}
+
+	keyless := func(text string) Value {
+		parts, _ := proto.ParseTail(event(text).Tail)
+		return Value{Tail: withEntries(&parts, entry{name: keyEntry})}
+	}
+	to := Target{ID: s.id("a"), Name: "a", Key: "name", Limit: maxTail(620)}
+	for _, row := range []struct {
+		to    Target
+		event Value
+		want  error
+	}{
+		{to, keyless(".set=x1"), nil},
+		{to, keyless(".set=y1"), nil},
+		{to, keyless(".set=x2"), nil},
+		{to, keyless(".reset="), nil},
+		{to, event("own.other="), nil},
+		{to, keyless(".other="), ErrNoKey},
+		{to, keyless(".ice_ping="), ErrNoValue},
+		{to, keyless(".set=" + strings.Repeat("z", 600)), ErrTooLarge},
+		{s.target("a"), keyless(".set=before the change"), ErrNoValue},
+	} {
+		if _, err := s.Put(row.to, row.event, nil); !errors.Is(err, row.want) {
+			t.Errorf("%.20s: got %v, want %v", textOf(row.event), err, row.want)
+		}
+	}
+	s.wantValues("a", "a/name/y.set=y1 a/name/x.set=x2 .reset= own.other=")
+	if problems := s.Findings().Problems(); len(problems) != 2 || !strings.Contains(problems[1], "--key cannot be read from it: unknown operation") {
+		t.Errorf("the problems are %q", problems)
 	}
 }
 
 func TestCallsThatCheckAProxyAreNoValues(t *testing.T) {
 	_, s := startStore(t)
 	for _, operation := range []string{"ice_ping", "ice_isA", "ice_id", "ice_ids"} {
-		if _, err := s.Put(s.id("a"), event("."+operation+"="), nil); !errors.Is(err, ErrNoValue) {
+		if _, err := s.Put(s.target("a"), event("."+operation+"="), nil); !errors.Is(err, ErrNoValue) {
 			t.Errorf("%s: got %v, want %v", operation, err, ErrNoValue)
 		}
 	}
@@ -98,7 +178,7 @@ func TestValuesStayWhileOnePolicyReplacesAnother(t *testing.T) {
 	commit(t, c, setLatest("a"), fsm.DropPolicy{Pattern: ">"})
 	s.wantValues("a", "k.go=1")
 	s.wantValues("b", "")
-	if _, err := s.Put(s.id("b"), event("k.go=3"), nil); !errors.Is(err, ErrNoValue) {
+	if _, err := s.Put(s.target("b"), event("k.go=3"), nil); !errors.Is(err, ErrNoValue) {
 		t.Errorf("without the policy: got %v, want %v", err, ErrNoValue)
 	}
 }
@@ -117,36 +197,79 @@ func TestNodeThatJoinsAnotherClusterDropsItsValuesAndStreams(t *testing.T) {
 	}
 }
 
-func TestFullMemoryRefusesOnlyTheGrowthOfLargeTopics(t *testing.T) {
+func TestFullMemoryHasAReserveForHeldKeysAndSmallTopics(t *testing.T) {
 	_, s := startStore(t)
 	s.config.Limit = 200_000
 	large := strings.Repeat("x", 60_000)
-	s.put("a", "1.go="+large, "2.go="+large, "3.go="+large)
-
-	for _, text := range []string{"4.go=" + large, "1.go=" + large + large} {
-		if _, err := s.Put(s.id("a"), event(text), nil); !errors.Is(err, ErrFull) {
-			t.Errorf("got %v, want %v", err, ErrFull)
+	wantRefusal := func(topic, text string) {
+		t.Helper()
+		before := textsOf(s.Values(s.id(topic)))
+		if _, err := s.Put(s.target(topic), event(text), nil); !errors.Is(err, ErrFull) || textsOf(s.Values(s.id(topic))) != before {
+			t.Errorf("%.10s: got %v, want %v and no change", text, err, ErrFull)
 		}
 	}
-	if got := len(textsOf(s.Values(s.id("a")))); got != 3*len("1.go= "+large)-1 {
-		t.Errorf("a refusal has changed the values: %d bytes", got)
-	}
 
+	s.put("a", "1.go="+large, "2.go="+large, "3.go="+large)
+	s.wantFinding("", "")
 	s.put("b", "k.go=", "k.go="+large)
-	s.put("a", "1.go="+strings.ToUpper(large), "2.go=small")
-	if _, err := s.Put(s.id("b"), event("l.go="+large), nil); !errors.Is(err, ErrFull) {
-		t.Errorf("beyond 64 KiB: got %v, want %v", err, ErrFull)
-	}
+	s.wantFinding(finding.Advice, `largest topic is now "a"`)
+	wantRefusal("a", "4.go=")
+	wantRefusal("b", "l.go="+large)
+
+	s.put("a", "1.go="+large+large, "2.stop="+large)
+	wantRefusal("a", "3.go="+large+large)
+	s.config.Limit = 1
+	wantRefusal("b", "l.go=")
 
 	problems := strings.Join(s.Findings().Problems(), "\n")
-	for _, want := range []string{`topic "b" has refused`, `largest topic is now "a"`, "--queue-memory", "3 such refusals"} {
+	for _, want := range []string{`topic "b" has refused`, `largest topic is now "a"`, "--queue-memory", "4 such refusals"} {
 		if !strings.Contains(problems, want) {
 			t.Errorf("the status lacks %q: %s", want, problems)
 		}
 	}
 	*s.now += refusalShown
-	if found, stats := s.Findings(), s.Stats(); len(found) != 0 || stats.Refused[Full] != 3 {
+	if found, stats := s.Findings(), s.Stats(); len(found.Problems()) != 0 || stats.Refused[Full] != 4 {
 		t.Errorf("later: %v, %+v", found, stats)
+	}
+}
+
+func TestSmallUpdateOfAHeldKeyIsAcceptedBeyondTheReserve(t *testing.T) {
+	_, s := startStore(t)
+	s.put("a", "k.mode=go")
+	s.config.Limit = 1
+	s.put("a", "k.mode=stop", "k.mode="+strings.Repeat("x", 512))
+	for i := 1; i < usualOperations; i++ {
+		s.put("a", fmt.Sprintf("k.operation%d=", i))
+	}
+	s.put("a", "k.operation1=longer")
+
+	for _, text := range []string{"k.further=", "k.mode=" + strings.Repeat("x", smallUpdate)} {
+		if _, err := s.Put(s.target("a"), event(text), nil); !errors.Is(err, ErrFull) {
+			t.Errorf("%.10s: got %v, want %v", text, err, ErrFull)
+		}
+	}
+}
+
+func TestChangeOfTheViewFreesTheValuesOfDestroyedTopicsWithoutVisitingTheOthers(t *testing.T) {
+	c, s := startStore(t)
+	s.put("a", "k.go=1")
+	s.put("b", "k.go=1")
+	s.refresh()
+	s.refresh()
+	checked := s.topics[s.id("a")].checked
+
+	commit(t, c, fsm.CreateTopic{Name: "brief"})
+	s.put("brief", "k.go=1")
+	commit(t, c, fsm.DestroyTopic{Name: "brief"})
+	s.refresh()
+	if len(s.topics) != 2 || s.topics[s.id("a")].checked != checked {
+		t.Errorf("%d topics are left, and a was visited: %t", len(s.topics), s.topics[s.id("a")].checked != checked)
+	}
+
+	commit(t, c, fsm.DestroyTopic{Name: "b"})
+	s.refresh()
+	if got := s.Stats().Values; got != 1 {
+		t.Errorf("%d values are left, want 1", got)
 	}
 }
 
@@ -164,7 +287,7 @@ func TestFrozenNodeHearsTheOthersAndThenRefusesOnlyTheKeysThatTheyHaveWritten(t 
 
 		refusal := make(chan error)
 		go func() {
-			_, err := frozen.Put(frozen.id("a"), event("k.go=old"), nil)
+			_, err := frozen.Put(frozen.target("a"), event("k.go=old"), nil)
 			refusal <- err
 		}()
 		virtual.Wait()
@@ -219,21 +342,16 @@ func TestLateOperationIsFollowedByTheNewerOnesOfItsKey(t *testing.T) {
 	stores[1].wantSeen("k.stop=2 other.stop=3 k.release=1 k.stop=2")
 }
 
-func TestLinkInTheClusterCopiesWhatWasPublishedAndPassesItsCost(t *testing.T) {
+func TestCopyKeepsItsStampAndCrossesNoOtherLink(t *testing.T) {
 	_, s := startStore(t)
 	s.put("a", "old.go=1")
 	s.put("b", "old.go=newer")
-	costly, linked := event("costly.go=2"), event("linked.go=3")
-	costly.Cost, linked.Linked = 6, true
-	for _, v := range []Value{costly, linked, event("k.go=4")} {
-		if _, err := s.Put(s.id("a"), v, nil); err != nil {
-			t.Fatal(err)
-		}
-	}
+	s.put("a", "k.go=4")
 
 	s.seen = nil
-	s.CopyAll(s.id("a"), s.id("b"), 5)
-	s.CopyAll(s.id("a"), s.id("b"), 5)
+	for _, v := range slices.Repeat(s.Values(s.id("a")), 2) {
+		s.Copy(s.target("b"), v, nil)
+	}
 	s.wantSeen("k.go=4")
 	s.wantValues("b", "old.go=newer k.go=4")
 	if v := s.Values(s.id("b"))[1]; !v.Linked {
@@ -249,7 +367,7 @@ func TestRepeatOfALinkReplacesNoNewerValueOfAnySite(t *testing.T) {
 	hub, east, west := site("hub", 1), site("east", 2), site("west", 3)
 	forward := func(from *testStore) {
 		for _, v := range from.Values(from.id("a")) {
-			_, _ = hub.Put(hub.id("a"), Value{Tail: v.Tail, Linked: true}, nil)
+			_, _ = hub.Put(hub.target("a"), Value{Tail: v.Tail, Linked: true}, nil)
 		}
 	}
 
@@ -301,7 +419,7 @@ func TestReplacedValuesLeaveNoMemory(t *testing.T) {
 
 func BenchmarkPut(b *testing.B) {
 	s := NewStore(Config{View: newCluster(b, "c", "a").View})
-	id := s.config.View().Graph.ID("a")
+	id := Target{ID: s.config.View().Graph.ID("a")}
 	var events []Value
 	for i := range 1000 {
 		events = append(events, event(fmt.Sprintf("%d.go=%0100d", i, i)))
@@ -318,7 +436,7 @@ func TestRepeatOfALinkReplacesItsLateBacklog(t *testing.T) {
 
 	backlog := []Value{event("k.mode=old"), event("k.stop=old"), event("l.go=old")}
 	for _, v := range slices.Concat(source.seen, backlog, source.seen) {
-		_, _ = target.Put(target.id("a"), Value{Tail: v.Tail, Linked: true}, nil)
+		_, _ = target.Put(target.target("a"), Value{Tail: v.Tail, Linked: true}, nil)
 	}
 	target.wantValues("a", "l.go=old k.mode=new k.stop=new l.stop=new")
 }
@@ -329,8 +447,8 @@ func TestSubjectLeadsToATopicThatWasCreatedAgain(t *testing.T) {
 	commit(t, c, fsm.DestroyTopic{Name: "a"}, fsm.CreateTopic{Name: "a"})
 	s.put("a", "k.go=new")
 	s.refresh()
-	if got, want := s.Matching("a"), []Topic{{s.id("a"), "a"}}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+	if got := s.Matching("a"); len(got) != 1 || got[0].ID() != s.id("a") {
+		t.Errorf("got %v, want the id %d", got, s.id("a"))
 	}
 
 	commit(t, c, fsm.DestroyTopic{Name: "a"})

@@ -130,7 +130,7 @@ func (e *Exchange) receive(ctx context.Context, id string, p *peer) error {
 	if time.Since(began) > helloTimeout {
 		return errLateHello
 	}
-	i, err := e.store.addInlet(first)
+	i, err := e.store.addInlet(id, first)
 	if err != nil {
 		return err
 	}

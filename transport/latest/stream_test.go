@@ -4,7 +4,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -83,20 +82,20 @@ func TestValueThatComesBeforeItsTopicIsRequestedAgain(t *testing.T) {
 	ahead.put("new", "k.go=1")
 	ahead.beginStop()
 	carry(streams...)
-	if taken, final := ahead.handedOver(); taken || final {
-		t.Errorf("a node that lacks the topic has taken its values: %t, %t", taken, final)
+	if ahead.isHandedOver() {
+		t.Error("a node that lacks the topic has taken its values")
 	}
 
 	view = c.View()
 	behind.refresh()
 	carry(streams...)
 	behind.wantValues("new", "k.go=1")
-	if taken, _ := ahead.handedOver(); !taken {
+	if !ahead.isHandedOver() || !ahead.taken {
 		t.Error("the values are not taken")
 	}
 }
 
-func TestNodesThatStopTogetherBothSave(t *testing.T) {
+func TestNodesThatStopTogetherDoNotWaitForEachOther(t *testing.T) {
 	_, stores := startStores(t, 2)
 	streams := connectAll(stores...)
 	stores[0].put("a", "k.go=1")
@@ -104,8 +103,8 @@ func TestNodesThatStopTogetherBothSave(t *testing.T) {
 	stores[1].beginStop()
 	carry(streams...)
 	for i, s := range stores {
-		if taken, final := s.handedOver(); taken || !final {
-			t.Errorf("store %d: taken is %t, and final %t", i, taken, final)
+		if final := s.isHandedOver(); s.taken || !final {
+			t.Errorf("store %d: taken is %t, and final %t", i, s.taken, final)
 		}
 	}
 }
@@ -123,54 +122,11 @@ func TestNodeThatStartsInACutKeepsTheOrderWhateverItsClock(t *testing.T) {
 		stores[0].put("a", "l.mode=after")
 
 		_, first := s.addOutlet()
-		if _, err := stores[0].addInlet(first); err == nil {
+		if _, err := stores[0].addInlet("other", first); err == nil {
 			t.Fatal("a running node has left its era")
 		}
 		carry(connect(stores[0], s), connect(s, stores[0]))
 		stores[0].wantValues("a", "l.mode=after k.mode=cut")
-	}
-}
-
-func TestFileOfEachFormatOpensWhole(t *testing.T) {
-	const path = "testdata/latest-values.1"
-	c, s := startStore(t)
-	view := *c.View()
-	if *update {
-		far := newTestStore(t, newCluster(t, "far", "a").View, s.now, 7)
-		far.put("a", "linked.go=0")
-		_, _ = s.Put(s.id("b"), Value{Tail: far.seen[0].Tail, Cost: 3, Foreign: true, Linked: true}, nil)
-		s.put("a", "k.release=1", "k.stop=2")
-		if err := os.WriteFile(path, s.save().encode(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	content, _ := os.ReadFile(path)
-	f, err := decodeSaved(content)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s = newTestStore(t, func() *fsm.View { return &view }, s.now, 1)
-	s.succeed(f)
-	if err := s.load(f); err != nil || len(f.frames) != 0 || s.clock.era <= f.era {
-		t.Fatalf("%v; %d frames are left, and the era is %d after %d", err, len(f.frames), s.clock.era, f.era)
-	}
-	s.wantValues("a", "k.release=1 k.stop=2")
-	s.wantValues("b", "linked.go=0")
-	if slot := s.topics[s.id("b")].changes.list[0].slot; slot.value.Cost != 3 || !slot.value.Foreign || !slot.value.Linked ||
-		!slot.arrivals.covers(slot.value.source.stamp) || slot.value.source.era != 7 {
-		t.Errorf("got %+v", slot)
-	}
-
-	for i := range content {
-		damaged := append([]byte(nil), content...)
-		damaged[i]++
-		if _, err := decodeSaved(damaged); err == nil {
-			t.Fatalf("a change of byte %d goes unnoticed", i)
-		}
-		if _, err := decodeSaved(content[:i]); err == nil {
-			t.Fatalf("a file of %d bytes is accepted", i)
-		}
 	}
 }
 
@@ -192,7 +148,7 @@ func FuzzFrames(f *testing.F) {
 		from, to := newTestStore(t, c.View, now, 2), newTestStore(t, c.View, now, 1)
 		s := connect(from, to)
 		_, _ = s.inlet.handle(frame), s.outlet.handle(frame)
-		_, _ = to.addInlet(frame)
+		_, _ = to.addInlet("other", frame)
 		if got, want := len(to.Values(to.id("a"))), to.Stats().Values; got != want {
 			t.Errorf("it has %d values, and counts %d", got, want)
 		}
@@ -205,7 +161,7 @@ func TestCopyOfAValueHasAllItsFields(t *testing.T) {
 	far := newTestStore(t, newCluster(t, "far", "a").View, stores[0].now, 7)
 	far.put("a", "k.go=1")
 
-	sent, err := stores[0].Put(stores[0].id("a"), Value{Tail: far.seen[0].Tail, Cost: 3, Foreign: true, Linked: true}, nil)
+	sent, err := stores[0].Put(stores[0].target("a"), Value{Tail: far.seen[0].Tail, Cost: 3, Foreign: true, Linked: true}, nil)
 	carry(streams...)
 	if err != nil || !reflect.DeepEqual(stores[1].seen, []Value{sent}) {
 		t.Errorf("got %+v, want %+v: %v", stores[1].seen, sent, err)
@@ -219,14 +175,14 @@ func TestArrivalOverALinkReachesANodeThatNeverHadItsValue(t *testing.T) {
 	far.put("a", "k.mode=far")
 	linked := Value{Tail: far.seen[0].Tail, Linked: true}
 
-	if _, err := stores[0].Put(stores[0].id("a"), linked, nil); err != nil {
+	if _, err := stores[0].Put(stores[0].target("a"), linked, nil); err != nil {
 		t.Fatal(err)
 	}
 	stores[1].put("a", "k.mode=own")
 	carry(streams[1]) // replaces the linked value before it is sent
 	carry(streams...)
 
-	if _, err := stores[1].Put(stores[1].id("a"), linked, nil); !errors.Is(err, ErrNoValue) {
+	if _, err := stores[1].Put(stores[1].target("a"), linked, nil); !errors.Is(err, ErrNoValue) {
 		t.Errorf("the link's repeat: got %v, want %v", err, ErrNoValue)
 	}
 	stores[1].wantValues("a", "k.mode=own")
@@ -239,7 +195,7 @@ func TestTwoRunningErasMeetInTheOlder(t *testing.T) {
 	newer, older := stores[0], stores[2]
 
 	_, first := newer.addOutlet()
-	if _, err := older.addInlet(first); !errors.Is(err, errOtherEra) {
+	if _, err := older.addInlet("other", first); !errors.Is(err, errOtherEra) {
 		t.Errorf("got %v, want %v", err, errOtherEra)
 	}
 	connect(older, newer)

@@ -2,24 +2,37 @@ package latest
 
 import (
 	"slices"
+	"strconv"
+	"unicode/utf8"
 
 	"floe/topics"
 )
 
-// Topic names a topic that has values.
-type Topic struct {
-	ID   topics.ID
-	Name string
+// period is the time for which one topic has had the policy without interruption. A value is valid only in its period.
+type period struct {
+	id    topics.ID
+	since uint64 // see fsm.View.LatestSince
 }
+
+// Topic names a topic that has values. It differs from that of the same topic before its values were cleared.
+type Topic struct {
+	Name string
+	period
+}
+
+// ID returns the topic's id.
+func (t Topic) ID() topics.ID { return t.id }
 
 // topic holds the values of one topic, for one period of its policy.
 type topic struct {
 	Topic
-	since   uint64 // see fsm.View.LatestSince
+	keyedBy string // see fsm.Policy.Key
 	checked uint64 // the index of the last view that had the topic and that period
 
 	slots   map[string]*slot // by name
 	keys    map[string]*key
+	keyList []*key  // in the order of their creation; it only grows, so readers share it
+	sorted  []*key  // the first of keyList by their text; see sortedKeys
 	changes changes // what subscribers and links read
 	bytes   int
 
@@ -40,17 +53,28 @@ type slot struct {
 	// relayed is set if the value's origin cannot give other nodes what this slot has.
 	relayed bool
 
-	inTopic, inStore uint64 // its positions in the two lists of changes
+	// inTopic and inStore are its positions in the two lists of changes. inTopic is 0 while the value is withheld.
+	inTopic, inStore uint64
 }
 
 // key has the slots of one floe.key, in the order of their stamps.
 type key struct {
-	newest *slot
-	take   uint64 // the last call of Feed.Take that has returned one of them
+	text       string // the key, in quotes and escaped unless it is UTF-8
+	index      int    // in topic.keyList
+	newest     *slot
+	operations int
+	take       uint64 // the last call of Feed.Take that has returned one of them
+}
+
+func newKey(text string, index int) *key {
+	if !utf8.ValidString(text) {
+		text = strconv.Quote(text)
+	}
+	return &key{text: text, index: index}
 }
 
 // slotOverhead is about the memory of a slot, besides its name and its tail.
-const slotOverhead = 384
+const slotOverhead = 416
 
 func sizeOf(name, tail int) int { return slotOverhead + name + tail }
 
@@ -65,10 +89,12 @@ func (s *slot) size() int {
 func (t *topic) addSlot(name string) *slot {
 	text := keyOfName(name)
 	if t.keys[text] == nil {
-		t.keys[text] = new(key)
+		t.keys[text] = newKey(text, len(t.keyList))
+		t.keyList = append(t.keyList, t.keys[text])
 	}
 
 	s := &slot{topic: t, name: name, key: t.keys[text]}
+	s.key.operations++
 	t.slots[name] = s
 	return s
 }
@@ -98,6 +124,16 @@ func (s *slot) place(v Value, c *clock) {
 	} else {
 		s.key.newest = s
 	}
+}
+
+// appendChanged appends the key's slots that subscribers have got after a position, the oldest first.
+func (k *key) appendChanged(dst []*slot, after uint64) []*slot {
+	start := len(dst)
+	for s := k.newest; s != nil && s.inTopic > after; s = s.older {
+		dst = append(dst, s)
+	}
+	slices.Reverse(dst[start:])
+	return dst
 }
 
 // slots returns the key's slots, the oldest first.

@@ -1,20 +1,12 @@
 package latest
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/base64"
 	"encoding/binary"
 	"slices"
 
 	"floe/topics"
 	"floe/transport/ice/proto"
-)
-
-// The context entries of a value.
-const (
-	keyEntry = "floe.key"
-	idEntry  = "floe.id"
 )
 
 // Value is the last event of one operation and key.
@@ -26,14 +18,18 @@ type Value struct {
 	Foreign bool
 	// Linked is set if the event has crossed a link, and so crosses no other.
 	Linked bool
+	// Publisher is a number by which a client of this node recognizes its own value, or 0. It does not leave the node.
+	Publisher uint32
 
-	stamp stamp
+	// restored is set if the value was moved into its era from a file; see [Store.datedBack].
+	restored bool
+	stamp    stamp
 	// source is the id that a linked value had in another cluster, or zero.
 	source valueID
 }
 
-// crosses reports whether a link with that cost carries the value.
-func (v *Value) crosses(cost int32) bool { return !v.Linked && topics.Passes(cost, v.Cost) }
+// Crosses reports whether a link with that cost carries the value.
+func (v *Value) Crosses(cost int32) bool { return !v.Linked && topics.Passes(cost, v.Cost) }
 
 // mayBeBacklog reports whether a link has brought the value as an ordinary event. Its source may have queued that before it got the
 // policy, and then repeats its newer values.
@@ -69,9 +65,6 @@ func readID(d *proto.Decoder) valueID {
 	return valueID{stamp: readStamp(d), cluster: uint32(d.Int32())}
 }
 
-// IDOverhead is the most by which a value's tail is longer than the event's.
-const IDOverhead = 4 + 1 + len(idEntry) + 1 + idSize
-
 func (s stamp) append(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(s.era))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(s.time))
@@ -87,50 +80,12 @@ func (s stamp) compareInEra(other stamp) int {
 	return cmp.Or(cmp.Compare(s.time, other.time), cmp.Compare(s.origin, other.origin))
 }
 
-// idOf returns an event's floe.id, or zero if the event was no value.
-func idOf(context proto.Context) valueID {
-	id, _ := context.Lookup(idEntry)
-	text, isValue := bytes.CutPrefix(id, []byte(idPrefix))
-	if !isValue || len(id) != idSize {
-		return valueID{}
-	}
+// wallTime returns about the wall time at which the stamp was made.
+func (s stamp) wallTime() int64 { return int64(s.era) + s.time }
 
-	raw, err := base64.RawURLEncoding.AppendDecode(make([]byte, 0, rawIDSize), text)
-	if err != nil || len(raw) != rawIDSize {
-		return valueID{}
-	}
-	return readID(decoderOf(raw))
-}
-
-// stamped returns v with the stamp of an id, and with a new tail that has that floe.id. parts is the decoded tail of v.
-func (v Value) stamped(parts *proto.Event, id valueID) Value {
-	entries := 1
-	for key := range parts.Context.All() {
-		if string(key) != idEntry {
-			entries++
-		}
-	}
-
-	tail := make([]byte, 0, len(v.Tail)+IDOverhead)
-	tail = append(proto.AppendString(tail, parts.Operation), parts.Mode)
-	tail = proto.AppendSize(tail, entries)
-	for key, text := range parts.Context.All() {
-		if string(key) != idEntry {
-			tail = proto.AppendString(proto.AppendString(tail, key), text)
-		}
-	}
-
-	tail = append(proto.AppendSize(proto.AppendString(tail, idEntry), idSize), idPrefix...)
-	tail = base64.RawURLEncoding.AppendEncode(tail, id.append(make([]byte, 0, rawIDSize)))
-	v.Tail = append(tail, parts.Encaps...)
-	v.stamp = id.stamp
-	return v
-}
-
-// restamped is stamped for a value that a store holds.
-func (v Value) restamped(id valueID) Value {
-	parts, _ := proto.ParseTail(v.Tail) // the store has parsed it before
-	return v.stamped(&parts, id)
+// compareEnded compares two stamps that need not be of one era.
+func (s stamp) compareEnded(other stamp) int {
+	return cmp.Or(cmp.Compare(s.wallTime(), other.wallTime()), cmp.Compare(s.era, other.era), cmp.Compare(s.origin, other.origin))
 }
 
 // appendName appends what identifies an event's slot within its topic: the operation and the key.
@@ -165,6 +120,11 @@ const maxArrivals = 16
 // covers reports whether a value with that stamp, or a newer one of its era, has arrived.
 func (a arrivals) covers(s stamp) bool {
 	return slices.ContainsFunc(a, func(known stamp) bool { return known.era == s.era && known.compareInEra(s) >= 0 })
+}
+
+// hasLater reports whether a value has arrived that is newer than the stamp by the wall clocks of their eras.
+func (a arrivals) hasLater(s stamp) bool {
+	return slices.ContainsFunc(a, func(known stamp) bool { return known.compareEnded(s) > 0 })
 }
 
 func (a arrivals) union(other arrivals) arrivals {

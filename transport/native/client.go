@@ -46,12 +46,14 @@ type Client struct {
 	// Guarded by queue.mu.
 	slots slots
 	due   *delivery.Burst // the burst that will flush the writer, if any
+
+	valueOutput *valueOutput // used only by Take; nil unless its last result has values
 }
 
 // Connect returns a client, which the caller must close. name identifies its backlog to operators.
 func (n *Native) Connect(name string, w Writer) *Client {
 	c := &Client{native: n, writer: w, subs: map[string]*subscription{}}
-	c.router = router{native: n, burst: new(delivery.Burst), wait: true, from: c}
+	c.router = router{native: n, burst: &delivery.Burst{Publisher: n.publishers.Add(1)}, wait: true, from: c}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	c.queue = n.newQueue(delivery.Owner{Kind: "stream", Name: name, Changed: w.Wake}, &n.counts.dropped)
@@ -112,7 +114,7 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, as packing, now int
 		q.noteCopy(as.bundle)
 	}
 	r.pacer.note(queued)
-	due, exhausted := c.due, s.received == s.limit
+	due, limit, exhausted := c.due, s.limit, s.received == s.limit
 	c.due = r.burst
 	q.mu.Unlock()
 	if r.burst == nil {
@@ -121,7 +123,7 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, as packing, now int
 		r.burst.Later(c.writer)
 	}
 	if exhausted {
-		c.expire(s)
+		c.expire(s, limit)
 	}
 	if full != nil {
 		r.release(full)
@@ -132,12 +134,38 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, as packing, now int
 // Take dequeues the oldest messages, up to the position mark, and appends them to dst. Their bytes are valid until the
 // next call.
 func (c *Client) Take(dst []Delivery, mark uint64) []Delivery {
+	c.releaseValues()
+	dst, due := c.takeMessages(dst, mark)
+	if due == nil || len(dst) > 0 {
+		return dst
+	}
+
+	q := c.queue
+	q.reading.Lock()
+	defer q.reading.Unlock()
+	for size := 0; due != nil && size < batchBytes && len(dst) < bundleEvents; {
+		var taken int
+		dst, taken = c.takeTurn(dst, due, batchBytes-size)
+		size += taken
+
+		q.mu.Lock()
+		due = q.turnBefore(mark)
+		q.mu.Unlock()
+	}
+	if len(dst) == 0 {
+		c.writer.Wake() // the turns had no values, and an empty result must not stop the writer
+	}
+	return dst
+}
+
+// takeMessages is Take up to the next turn. It also returns the place of that turn, once it is due.
+func (c *Client) takeMessages(dst []Delivery, mark uint64) ([]Delivery, *place) {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	c.due = nil
 	q.finish()
-	for size := 0; q.position < mark && size < batchBytes && len(dst) < bundleEvents; {
+	for size := 0; q.position < mark && size < batchBytes && len(dst) < bundleEvents && q.dueTurn() == nil; {
 		ev, tag := q.next()
 		if ev == nil {
 			break
@@ -151,7 +179,7 @@ func (c *Client) Take(dst []Delivery, mark uint64) []Delivery {
 	if q.taken > 0 {
 		c.native.counts.delivered.Add(uint64(q.taken))
 	}
-	return dst
+	return dst, q.turnBefore(mark)
 }
 
 // appendDelivery appends a bundle that was taken from the queue, if the client may still receive it. queue.mu must be held.

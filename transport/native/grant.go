@@ -36,28 +36,22 @@ func (c *Client) MaySubscribe(pattern string) bool { return c.guard.Load().maySu
 // subscriptions that can no longer receive anything, each followed by a space and its queue group if it has one. They
 // stay, and resume if a later grant permits them.
 func (c *Client) Limit(p *access.Permissions) (silenced []string) {
-	if old := c.guard.Load(); old == nil || old.permissions == nil { // nothing can become permitted
-		return c.limit(p)
+	old := c.guard.Load()
+	silenced = c.limit(p)
+	if old != nil && old.permissions != nil && old.permissions != p {
+		c.giveNewlyPermitted(old)
 	}
-
-	c.native.values.Freeze(func() {
-		old := c.guard.Load()
-		silenced = c.limit(p)
-		if old.permissions != p {
-			c.giveNewlyPermitted(old)
-		}
-	})
 	return silenced
 }
 
-// giveNewlyPermitted queues the values that a former guard has withheld. The store of values must be frozen.
+// giveNewlyPermitted has the subscriptions read the values that a former guard has withheld.
 func (c *Client) giveNewlyPermitted(former *guard) {
 	c.native.mu.Lock()
 	subs := slices.Collect(maps.Values(c.subs))
 	c.native.mu.Unlock()
 
 	for _, s := range subs {
-		c.native.giveValues(s, func(subject []byte) bool { return !former.receives(subject) })
+		s.giveFirstTurns(former)
 	}
 }
 

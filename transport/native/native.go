@@ -98,6 +98,8 @@ type Native struct {
 	wants          interest
 	budget         *delivery.Budget
 	values         *latest.Store
+	longTurns      sync.Mutex    // see queue.yieldToPublishers
+	publishers     atomic.Uint32 // numbers the clients; see latest.Value.Publisher
 	counts         counts
 	unclaimed      atomic.Uint64 // see UnclaimedReplies
 	signer         *signer

@@ -8,6 +8,7 @@ import (
 
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
+	"floe/transport/latest"
 )
 
 // DefaultOperation is the operation of an event whose publisher does not specify one.
@@ -143,4 +144,9 @@ func (r *Received) setContext(encoded proto.Context) {
 	if !isUTF8(r.Context) {
 		r.RawContext = proto.NewContext(r.Context)
 	}
+}
+
+// ReceivedValue returns a latest value of a topic as a [Subscriber] gets it.
+func ReceivedValue(topic string, v latest.Value) *Received {
+	return new(decoder).decode(topic, delivery.EventOf(v))
 }

@@ -11,6 +11,7 @@ import (
 	"floe/cluster/wake"
 	"floe/topics"
 	"floe/transport/delivery"
+	"floe/transport/latest"
 )
 
 // maxGap limits the accumulated text of unread gap notices, in bytes.
@@ -43,11 +44,17 @@ type queue struct {
 	limited      atomic.Bool              // newQueue or setLimits has given it limits; changed under mu
 	unlimited    atomic.Bool              // see endLimits; changed under mu
 
+	values    *latest.Store
+	totals    *counts
+	longTurns *sync.Mutex // of the node; see yieldToPublishers
+	// reading is held while the reader takes values from the store. It precedes mu, which publishers need meanwhile.
+	reading sync.Mutex
+
 	mu       sync.Mutex
 	events   *delivery.Queue
 	open     *parcel // follows the entries of events; nil if there is none. See sealed
 	taken    int     // events returned by the last take; they count against the budget until the next take
-	position uint64  // total number of events taken
+	position uint64  // total number of events and turns taken
 	meter    pressureMeter
 	items    []item // result of the last take; its array is reused
 	dropped  uint64 // drops of q.events already added to missed and totalMissed
@@ -62,6 +69,9 @@ type queue struct {
 	// untallied counts drops from the spool, whose topics are not known.
 	untallied uint64
 	copies    copies
+
+	turns                   []turn // see turns.go
+	turnsTaken, valuesTaken uint64
 }
 
 // tally holds a queue's counters for one topic.
@@ -73,7 +83,8 @@ type tally struct {
 // newQueue returns a queue that the budget attributes to owner. Its drops are added to missed, except for the events
 // that a subscriber leaves behind. n.mu must be held.
 func (n *Native) newQueue(owner delivery.Owner, missed *atomic.Uint64) *queue {
-	q := &queue{wake: wake.NewSignal(), budget: n.budget, totalMissed: missed, totalRemoved: missed}
+	q := &queue{wake: wake.NewSignal(), budget: n.budget, totalMissed: missed, totalRemoved: missed,
+		values: n.values, totals: &n.counts, longTurns: &n.longTurns}
 	changed := owner.Changed
 	owner.Lock, owner.Changed = &q.mu, func() {
 		q.note(0, "")
@@ -177,12 +188,14 @@ func (q *queue) tally(tag uint64) *tally {
 	return t
 }
 
-// mark returns the position that follows the last queued event. q.mu must be held.
-func (q *queue) mark() uint64 { return q.position + uint64(q.sealed().Waiting()) }
+// mark returns the position that follows the last queued event or turn. q.mu must be held.
+func (q *queue) mark() uint64 { return q.position + uint64(q.sealed().Waiting()+len(q.turns)) }
 
 // passed reports whether all events before mark have left the queue. After drops it may become true late, but never
 // early. q.mu must be held.
-func (q *queue) passed(mark uint64) bool { return q.position >= mark || q.events.Waiting() == 0 }
+func (q *queue) passed(mark uint64) bool {
+	return q.position >= mark || q.events.Waiting()+len(q.turns) == 0
+}
 
 // countDrops counts the events that the limits or the budget dropped since the last call. q.mu must be held.
 func (q *queue) countDrops() {
@@ -222,9 +235,11 @@ func (q *queue) endLimits() {
 // in all, once the queue is exhausted.
 func (q *queue) stop() uint64 {
 	defer q.wake.Notify()
+	q.reading.Lock()
+	defer q.reading.Unlock()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	end := q.mark()
+	end := q.position - q.turnsTaken + uint64(q.sealed().Waiting()) + q.valuesTaken + q.fixTurns()
 	q.countDrops()
 	q.stopped = true
 	return end + q.dropped + q.noted
@@ -234,7 +249,7 @@ func (q *queue) stop() uint64 {
 func (q *queue) exhausted() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.stopped && q.events.Waiting() == 0 && q.missed == 0 && q.gap == "" &&
+	return q.stopped && q.events.Waiting()+len(q.turns) == 0 && q.missed == 0 && q.gap == "" &&
 		q.dropped == q.events.Counts().Dropped[delivery.QueueFull]
 }
 
@@ -246,6 +261,7 @@ func (q *queue) close() {
 	q.countAbandoned(q.sealed().Waiting())
 	q.events.Close(delivery.Removed)
 	q.closed, q.taken = true, 0
+	q.turns = nil
 	q.releaseCopies()
 }
 
@@ -286,9 +302,11 @@ func (q *queue) takeLosses() Line {
 
 // batch is the result of one take: events, and the losses that preceded them.
 type batch struct {
-	items  []item
-	missed uint64
-	gap    string
+	items []item
+	// areValues is set if the items are latest values, which are already counted as delivered.
+	areValues bool
+	missed    uint64
+	gap       string
 }
 
 func (b batch) empty() bool { return len(b.items) == 0 && b.missed == 0 && b.gap == "" }
@@ -307,12 +325,38 @@ func (q *queue) takeLimit() int {
 
 // take dequeues up to limit events or bundles. The result is valid until the next call.
 func (q *queue) take(limit int) batch {
+	for {
+		b, due := q.takeEvents(limit)
+		if due == nil || !b.empty() {
+			return b
+		}
+		if b = q.takeValues(due, limit); !b.empty() {
+			return b
+		}
+	}
+}
+
+// takeValues takes the next values of the turn that is due.
+func (q *queue) takeValues(due *place, limit int) batch {
+	q.reading.Lock()
+	defer q.reading.Unlock()
+	defer q.yieldToPublishers(due)()
+
+	b := batch{areValues: true}
+	for _, v := range q.readTurn(nil, due, latest.Batch{Values: limit, Bytes: batchBytes}) {
+		b.items = append(b.items, item{due.topic.ID(), delivery.EventOf(v)})
+	}
+	return b
+}
+
+// takeEvents takes no event that follows a turn. It also returns the place of that turn, once it is due.
+func (q *queue) takeEvents(limit int) (batch, *place) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.finish()
 	clear(q.items)
 	b := batch{items: q.items[:0], missed: q.missed, gap: q.gap}
-	for size := 0; len(b.items) < limit && size < batchBytes; {
+	for size := 0; len(b.items) < limit && size < batchBytes && q.dueTurn() == nil; {
 		ev, topic := q.next() // a parcel has parcelTag as its topic
 		if ev == nil {
 			break
@@ -321,7 +365,7 @@ func (q *queue) take(limit int) batch {
 	}
 	q.items, q.missed, q.gap = b.items, 0, ""
 	q.releaseCopies()
-	return b
+	return b, q.dueTurn()
 }
 
 // finish releases the events of the last take. q.mu must be held.

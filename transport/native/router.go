@@ -30,13 +30,12 @@ type router struct {
 	topic topics.ID // 0 if the subject names no topic
 	// durable names the queue groups that get the messages from their backlogs instead.
 	durable []string
-	// audience and sole, if not nil, narrow the subscriptions for a topic that holds values.
-	audience audienceKind
-	sole     *subscription
-	origin   []byte // of the latest job, which the next usually shares
-	msgs     []Msg
-	size     int
-	pacer    pacer
+	// onlyGroups is set for a topic that holds values, whose plain subscribers read those.
+	onlyGroups bool
+	origin     []byte // of the latest job, which the next usually shares
+	msgs       []Msg
+	size       int
+	pacer      pacer
 
 	reached bool // at least one subscription received a message
 	matches []*subscription
@@ -148,11 +147,6 @@ func (r *router) dropCollected() {
 }
 
 func (r *router) match() bool {
-	if r.sole != nil {
-		r.matches = append(r.matches[:0], r.sole)
-		return true
-	}
-
 	r.matches = r.native.subjects.Match(r.matches[:0], r.subject)
 	if r.hops > 0 { // forwarded here; the publisher's node serves the other groups and nodes
 		r.matches = slices.DeleteFunc(r.matches, func(s *subscription) bool {
@@ -161,8 +155,8 @@ func (r *router) match() bool {
 	} else if r.from != nil && r.from.NoEcho {
 		r.matches = slices.DeleteFunc(r.matches, r.echoes)
 	}
-	if r.audience != everyone {
-		r.matches = slices.DeleteFunc(r.matches, r.excludes)
+	if r.onlyGroups {
+		r.matches = slices.DeleteFunc(r.matches, func(s *subscription) bool { return s.group == "" })
 	}
 	if r.durable != nil {
 		r.matches = slices.DeleteFunc(r.matches, func(s *subscription) bool { return slices.Contains(r.durable, s.group) })

@@ -37,7 +37,7 @@ func (r *eventRouter) route(n *Native, id topics.ID, ev *delivery.Event, b *deli
 		r.offer([]Msg{r.message(ev)})
 	}
 	r.durable = nil
-	r.audience = everyone
+	r.onlyGroups = false
 	eventRouters.Put(r)
 }
 
@@ -50,23 +50,17 @@ func (n *Native) PutAll(id topics.ID, name string, events []proto.Event, b *deli
 	defer eventRouters.Put(r)
 	r.subject = subject.Append(r.subject[:0], name)
 	r.native, r.topic, r.burst, r.wait = n, id, b, true
-	r.routeAll(len(events), func(i int) proto.Event { return events[i] })
-}
-
-// routeAll offers a number of events in bundles to the subscriptions that match r.subject.
-func (r *eventRouter) routeAll(count int, event func(i int) proto.Event) {
 	if !r.match() {
 		return
 	}
 
 	buf := r.buf[:0]
-	for i := range count {
-		parts := event(i)
+	for i := range events {
 		var m Msg
-		buf, m = appendMessage(buf, &parts)
+		buf, m = appendMessage(buf, &events[i])
 		if !r.hasRoomFor(&m) {
 			r.flush()
-			buf, m = appendMessage(buf[:0], &parts)
+			buf, m = appendMessage(buf[:0], &events[i])
 		}
 		r.collect(&m)
 	}

@@ -20,6 +20,7 @@ type Subscriber struct {
 	names  map[topics.ID]string
 	gone   map[topics.ID]bool // topics already reported as destroyed; guarded by native.mu
 	queue  *queue
+	places map[topics.ID]*place // in the latest values; guarded by queue.mu
 
 	// Used only by Next.
 	taken   []item // from the queue, and not yet returned
@@ -46,11 +47,9 @@ func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, er
 	if err != nil {
 		return nil, err
 	}
-	s := &Subscriber{native: n, names: ids, gone: map[topics.ID]bool{}}
-	n.values.Freeze(func() {
-		n.addSubscriber(s, names)
-		s.giveValues()
-	})
+	s := &Subscriber{native: n, names: ids, gone: map[topics.ID]bool{}, places: map[topics.ID]*place{}}
+	n.addSubscriber(s, names)
+	s.giveFirstTurns()
 	n.settle(ctx, s.number, "")
 	if err := ctx.Err(); err != nil {
 		s.Close()
@@ -130,7 +129,9 @@ func (s *Subscriber) Next(ctx context.Context) (Line, error) {
 		}
 		s.taken = b.items
 		line = Line{Missed: b.missed, Gap: b.gap}
-		s.native.counts.delivered.Add(uint64(len(b.items)))
+		if !b.areValues {
+			s.native.counts.delivered.Add(uint64(len(b.items)))
+		}
 	}
 
 	if len(s.taken) > 0 {

@@ -50,11 +50,12 @@ type subscription struct {
 	// private is set for the route on which a subscription receives its principal's private replies.
 	private bool
 
-	id       string
-	position int // in members.list, if it has a group; guarded by Native.mu
+	as       slot // how the client has named it
+	position int  // in members.list, if it has a group; guarded by Native.mu
 	// Guarded by the mutex of its queue.
 	slot            int
 	received, limit uint64
+	places          map[topics.ID]*place // in the latest values; see values.go
 }
 
 func newSubscription(p pattern) *subscription {
@@ -80,7 +81,7 @@ func (s *subscription) isStalled() bool { return s.outlet != nil && s.outlet.sta
 
 // load returns how much the subscription counts against the limits: 1, or more if it needs a lot of memory.
 func (s *subscription) load() int {
-	return 1 + (len(s.Pattern)+len(s.group)+len(s.id))/256 + strings.Count(s.Pattern, ".")/8
+	return 1 + (len(s.Pattern)+len(s.group)+len(s.as.id))/256 + strings.Count(s.Pattern, ".")/8
 }
 
 // Subscribe subscribes to the matching subjects, in a queue group unless group is empty. It does nothing if the id is
@@ -99,43 +100,39 @@ func (c *Client) subscribe(as slot, subjects, group string) error {
 		return ErrInvalidSubject
 	}
 	c.Commit()
-	n, s := c.native, newSubscription(pattern{subjects, group})
-	s.id = as.id
+	s := newSubscription(pattern{subjects, group})
+	s.as = as
 	s.client = c
 
-	var err error
-	n.values.Freeze(func() {
-		var added bool
-		added, err = c.add(s, as)
-		if added {
-			n.giveValues(s, func([]byte) bool { return true })
-		}
-	})
+	added, err := c.add(s)
+	if added {
+		s.giveFirstTurns(nil)
+	}
 	return err
 }
 
 // add makes a new subscription receive messages, unless its id is in use.
-func (c *Client) add(s *subscription, as slot) (added bool, err error) {
+func (c *Client) add(s *subscription) (added bool, err error) {
 	n := c.native
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if g := c.guard.Load(); !g.maySubscribe(s.Pattern) {
 		return false, g.permissions.Deny(access.Subscribe, s.Pattern)
 	}
-	if c.leaving || c.subs[s.id] != nil {
+	if c.leaving || c.subs[s.as.id] != nil {
 		return false, nil
 	}
 	if c.load+s.load() > maxClientSubscriptions || n.load+s.load() > maxNodeSubscriptions {
 		return false, ErrTooManySubscriptions
 	}
-	if ok := c.assignSlot(s, as); !ok {
+	if ok := c.assignSlot(s); !ok {
 		return false, ErrTooManySubscriptions
 	}
 	if _, subscribed := n.clients[c]; !subscribed {
 		n.clients[c] = struct{}{}
 		c.queue.setLimits(n.limits)
 	}
-	c.subs[s.id] = s
+	c.subs[s.as.id] = s
 	c.register(s)
 	n.addInlets()
 	c.subscribed, c.unsettled, c.unannounced = n.seq, n.seq, true
@@ -172,11 +169,10 @@ func (c *Client) UnsubscribeAll() {
 }
 
 // expire removes a subscription that has reached its message limit.
-func (c *Client) expire(s *subscription) {
+func (c *Client) expire(s *subscription, limit uint64) {
 	c.native.mu.Lock()
 	defer c.native.mu.Unlock()
-	if c.subs[s.id] == s {
-		c.setLimit(s, 0)
+	if c.subs[s.as.id] == s && c.setLimit(s, limit) {
 		c.native.notifyChanged()
 	}
 }
@@ -191,7 +187,7 @@ func (c *Client) setLimit(s *subscription, limit uint64) (ended bool) {
 	}
 	c.queue.mu.Unlock()
 	if ended {
-		delete(c.subs, s.id)
+		delete(c.subs, s.as.id)
 		c.unregister(s)
 		c.freePlaces(s)
 	}
@@ -243,14 +239,14 @@ func (c *Client) count(s *subscription, change int) {
 	}
 }
 
-func (c *Client) assignSlot(s *subscription, as slot) (ok bool) {
+func (c *Client) assignSlot(s *subscription) (ok bool) {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.byTopic == nil {
 		q.byTopic = map[topics.ID]*tally{}
 	}
-	s.slot, ok = c.slots.assign(as, q)
+	s.slot, ok = c.slots.assign(s.as, q)
 	return ok
 }
 

@@ -24,7 +24,7 @@ func (q *queue) usage(now int64) clients.Usage {
 	defer q.mu.Unlock()
 	counts := q.sealed().Counts()
 	u := clients.Usage{
-		Delivered: counts.Delivered, Dropped: counts.Lost(), Backlog: counts.Queued,
+		Delivered: counts.Delivered + q.valuesTaken, Dropped: counts.Lost(), Backlog: counts.Queued,
 		BacklogBytes: int64(q.events.Bytes()),
 	}
 	if at, found := q.events.Oldest(); found {

@@ -3,11 +3,14 @@ package nats
 import (
 	"context"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
 	"floe/transport/native"
 )
@@ -97,9 +100,144 @@ func TestWiderGrantBringsTheValuesThatWereWithheld(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer byName.Close()
+		if line, err := byName.Next(t.Context()); err != nil || string(line.Event.Data) != "2" {
+			t.Errorf("the first line is %+v: %v", line, err)
+		}
 		n.connect("").talk("PUB state.b 1|3|PING|", "PONG|")
 		byName.Stop()
-		wantLines(t, byName.Next, "state.b 2,state.b 3,")
+		wantLines(t, byName.Next, "state.b 3,")
+	})
+}
+
+func TestNarrowerGrantWithholdsAValueThatWasDue(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := holdingValues(t)
+		n.connect("").talk("PUB state.a 1|1|PUB state.b 1|2|PING|", "PONG|")
+		table, err := access.NewTable([]access.Grant{{Who: "token:app", Subscribe: []string{"state.b"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		c := n.native.Connect("c", idleWriter{})
+		defer c.Close()
+		if err := c.Subscribe("1", "state.*", ""); err != nil {
+			t.Fatal(err)
+		}
+		c.Limit(table.Of("token:app"))
+		if got := c.Take(nil, c.Mark()); len(got) != 1 || string(got[0].Subject) != "state.b" {
+			t.Errorf("it takes %+v", got)
+		}
+	})
+}
+
+type idleWriter struct{}
+
+func (idleWriter) Flush() {}
+func (idleWriter) Wake()  {}
+
+// publishKeys gives state.a the keys from 0 on, each with the payload.
+func publishKeys(c *client, keys int, payload string) {
+	for key := range keys {
+		header := fmt.Sprintf("NATS/1.0|floe.key: %d||", key)
+		size := len(header) + strings.Count(header, "|")
+		c.talk(fmt.Sprintf("HPUB state.a %d %d|%s%s|", size, size+len(payload), header, payload), "")
+	}
+	c.talk("PING|", "PONG|")
+}
+
+func TestCrowdGetsAllValuesDespiteTheQueueLimitsAndHoldsUpNoPublisher(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const keys = 40
+		n := holdingValues(t)
+		n.native.SetQueue(2, 0)
+		publisher, large := n.connect(withHeaders), strings.Repeat("x", 30_000)
+		publishKeys(publisher, keys, "old"+large)
+
+		var crowd []*client
+		for range 5 {
+			c := n.connect(withHeaders)
+			c.talk("SUB state.* 1|", "")
+			crowd = append(crowd, c)
+		}
+		publishKeys(publisher, keys, "new"+large)
+
+		for _, c := range crowd {
+			last := map[string]string{}
+			for fresh := 0; fresh < keys; {
+				_, header, payload := c.headed()
+				key := regexp.MustCompile(`floe.key: \d+`).FindString(header)
+				if last[key] == "new" {
+					t.Fatalf("%s comes again with %.3s", key, payload)
+				}
+				if last[key] = payload[:3]; last[key] == "new" {
+					fresh++
+				}
+			}
+			c.talk("PING|", "PONG|")
+		}
+		if stats := n.native.Stats(); stats.Dropped != 0 || stats.Offered != stats.Delivered || stats.Delivered < 5*keys {
+			t.Errorf("the counters are %+v", stats)
+		}
+	})
+}
+
+func TestValuePrecedesALaterMessageAndAFlushAlsoAfterDrops(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := holdingValues(t)
+		n.native.SetQueue(4, 0)
+		publisher, c := n.connect(""), n.native.Connect("c", idleWriter{})
+		defer c.Close()
+		if err := c.Subscribe("1", ">", ""); err != nil {
+			t.Fatal(err)
+		}
+		publisher.talk(strings.Repeat("PUB early 0||", 4)+"PUB state.a 1|1|"+strings.Repeat("PUB later 0||", 3)+"PING|", "PONG|")
+
+		var got []string
+		for mark := c.Mark(); !c.Passed(mark); {
+			for _, d := range c.Take(nil, mark) {
+				got = append(got, string(d.Subject))
+			}
+		}
+		if text := strings.Join(got, " "); text != "early state.a later later later" {
+			t.Errorf("it takes %s", text)
+		}
+	})
+}
+
+func TestSubscriptionEndsAtItsLimitAmongTheValues(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := holdingValues(t)
+		publisher, c := n.connect(withHeaders), n.connect(withHeaders)
+		c.talk("SUB state.a 1|UNSUB 1 2|PING|", "PONG|")
+		publishKeys(publisher, 5, "v")
+		c.expectValues("state.a 1 v", "state.a 1 v")
+
+		virtual.Wait()
+		if got := n.native.Stats().Subscriptions; got != 0 {
+			t.Errorf("%d subscriptions are left", got)
+		}
+		c.talk("SUB state.a 1|UNSUB 1|", "")
+		c.expectValues(slices.Repeat([]string{"state.a 1 v"}, 5)...)
+	})
+}
+
+func TestStoppedStreamCountsTheValuesThatAreDueAndGetsNoLaterOne(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := holdingValues(t)
+		publisher := n.connect(withHeaders)
+		publishKeys(publisher, 2, "1")
+		s, err := n.native.Subscribe(t.Context(), []string{"state.a"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+
+		first := s.Stop()
+		publishKeys(publisher, 3, "2")
+		wantLines(t, s.Next, "state.a 1,state.a 1,")
+		if again := s.Stop(); first != 2 || again != 2 || s.Usage().Delivered != 2 || n.native.Stats().Delivered != 2 {
+			t.Errorf("the totals are %d and %d; %+v, %+v", first, again, s.Usage(), n.native.Stats())
+		}
 	})
 }
 

@@ -197,6 +197,19 @@ func (d *decoder) value(at step, t *definition) {
 	d.leave()
 }
 
+// integer reads a byte, short, int or long by its size.
+func (d *decoder) integer(size int) int64 {
+	switch size {
+	case 1:
+		return int64(d.in.Byte())
+	case 2:
+		return int64(d.in.Int16())
+	case 4:
+		return int64(d.in.Int32())
+	}
+	return d.in.Int64()
+}
+
 func (d *decoder) checkText(text []byte) {
 	if !utf8.Valid(text) {
 		d.path.failWith(ErrNotUTF8)

@@ -54,12 +54,16 @@ func (s *Definitions) print(dst []byte, op *operation, encaps []byte, options pr
 	if err == nil {
 		dst = p.out
 	}
+	p.release(encaps)
+	return dst, err
+}
 
+// release returns the printer to its pool, unless it has grown with a large event.
+func (p *printer) release(encaps []byte) {
 	if len(encaps) <= maxPooledInput {
 		p.reset()
 		printers.Put(p)
 	}
-	return dst, err
 }
 
 // reset prepares the printer for another event, and keeps its memory.
@@ -281,18 +285,7 @@ func (p *printer) value(t *definition) {
 }
 
 func (p *printer) integer(size int, quoted bool) {
-	var n int64
-	switch size {
-	case 1:
-		n = int64(p.d.in.Byte())
-	case 2:
-		n = int64(p.d.in.Int16())
-	case 4:
-		n = int64(p.d.in.Int32())
-	default:
-		n = p.d.in.Int64()
-	}
-
+	n := p.d.integer(size)
 	if quoted {
 		p.quote()
 	}

@@ -94,6 +94,17 @@ func (c *Converter) definitions() *loaded {
 	return l
 }
 
+// KeyOf returns the text of an event's parameter or member, as [slice.Definitions.Key] does.
+func (c *Converter) KeyOf(topic, name string, operation, encaps []byte) ([]byte, error) {
+	l := c.definitions()
+	if l.err != nil {
+		return nil, l.err
+	}
+
+	key, err := l.selection.For(topic, "").Key(name, string(operation), encaps)
+	return key, forAnyClient(err)
+}
+
 // Stats are the counters of a [Converter].
 type Stats struct {
 	// AtSubscribers counts the events that could not be converted to JSON, once for each plain subscriber. AtWorkers does so

@@ -11,6 +11,7 @@ import (
 	"floe/scripts/floetest"
 	"floe/scripts/peers"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 // The operations of the table. There is a topic "OPERATION.x" for each, and the grant "each" permits every operation on
@@ -94,6 +95,14 @@ func TestGrantsOnEveryProtocol(t *testing.T) {
 	}
 	if n := strings.Count(s.Log(), "denied by a grant"); n > 60 {
 		t.Errorf("%d audit lines about denials", n)
+	}
+
+	s.admin("policy", "set", "*.x", "--latest")
+	for _, area := range operations {
+		_, err := s.http(principal{cert: "team"}).Values(t.Context(), client.ValueQuery{Topic: area + ".x"})
+		if area == "subscribe" && err != nil || area != "subscribe" && !namesPermission(err, "subscribe") {
+			t.Errorf("the values of %s.x: error %v", area, err)
+		}
 	}
 }
 

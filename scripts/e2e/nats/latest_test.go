@@ -1,7 +1,10 @@
 package nats
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -11,6 +14,7 @@ import (
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/scripts/peers"
+	"floe/transport/http/api"
 )
 
 func TestValuesSurviveRestartsAndReachLateSubscribersOfEachKind(t *testing.T) {
@@ -42,6 +46,22 @@ func TestValuesSurviveRestartsAndReachLateSubscribersOfEachKind(t *testing.T) {
 		}
 	}
 	first.Must("status", "--check")
+
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	first.Start()
+	first.WaitStatus("that withholds its values", func(s api.Status) bool { return strings.Contains(fmt.Sprint(s.Problems), "withheld") })
+	if o := first.Floe("sub", "state", "--current", "--timeout", "2s"); o.Exit == 0 {
+		t.Errorf("a lone node gives out its values: %v", o)
+	}
+	c.Restart()
+	if m := connectNATS(t, first).sub("state").next(); !strings.Contains(string(m.Data), "stop") {
+		t.Errorf("after a crash of all nodes, a NATS subscriber got %q", m.Data)
+	}
+	if o := first.Floe("status", "--check"); o.Exit == 0 || !strings.Contains(o.Stdout, "no node has outlived a crash") {
+		t.Errorf("the status does not report the crash: %v", o)
+	}
 }
 
 func TestLinkRefillsATargetThatGainsThePolicyOrHasLostItsValues(t *testing.T) {
@@ -71,6 +91,9 @@ func TestLinkRefillsATargetThatGainsThePolicyOrHasLostItsValues(t *testing.T) {
 	wantValue("go")
 
 	far.Kill()
+	if err := os.RemoveAll(filepath.Join(far.Dir, "values")); err != nil {
+		t.Fatal(err)
+	}
 	far.Start()
 	far.WaitReady()
 	wantValue("go")
@@ -85,6 +108,42 @@ func TestLinkRefillsATargetThatGainsThePolicyOrHasLostItsValues(t *testing.T) {
 	late := connectNATS(t, far).sub("state")
 	connectNATS(t, near).pub("state", "last", "floe.key=other")
 	late.expect("stop", "last")
+}
+
+// The former value is on the disk, and the linked site has a newer one.
+func TestLinkedSiteDoesNotGoBackWhenItsSourceLosesAnUnsavedValue(t *testing.T) {
+	t.Parallel()
+	near, far := floetest.StartNode(t, "near", withNATS), floetest.StartNode(t, "far", withNATS)
+	for _, n := range []*floetest.Node{near, far} {
+		n.Must("create", "state")
+		n.Must("policy", "set", "state", "--latest")
+	}
+	near.Must("clusters", "add", "far", far.Peer())
+	near.Must("link", "state", "far/state")
+	subscriber := connectNATS(t, far).sub("state")
+	near.Must("pub", "state", "old")
+	subscriber.expect("old")
+
+	near.Stop()
+	files, saved := filepath.Join(near.Dir, "values"), filepath.Join(t.TempDir(), "values")
+	if err := os.CopyFS(saved, os.DirFS(files)); err != nil {
+		t.Fatal(err)
+	}
+	near.Start()
+	near.WaitReady()
+	near.Must("pub", "state", "new")
+	subscriber.expect("new")
+
+	near.Kill()
+	if err := errors.Join(os.RemoveAll(files), os.CopyFS(files, os.DirFS(saved))); err != nil {
+		t.Fatal(err)
+	}
+	near.Start()
+	near.WaitReady()
+	connectNATS(t, near).sub("state").expect("old")
+	near.Must("pub", "state", "last", "--context", "floe.key=other")
+	subscriber.expect("last")
+	connectNATS(t, far).sub("state").expect("new", "last")
 }
 
 // awaitText reads a subscription up to a message with that text.

@@ -22,6 +22,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/http/top"
 	"floe/transport/ice/proto"
+	"floe/transport/latest"
 	"floe/transport/standing"
 	"floe/transport/typed"
 )
@@ -40,6 +41,7 @@ func NewServer(c http.Config) *http.Server {
 	c.Peers = cmp.Or[http.Peers](c.Peers, alone)
 	c.Clusters = cmp.Or[http.Clusters](c.Clusters, apitest.RemoteCluster{})
 	c.Events = cmp.Or[http.Events](c.Events, idle{})
+	c.Values = cmp.Or(c.Values, latest.NewStore(latest.Config{View: c.Cluster.View}))
 	c.Patterns = cmp.Or[http.Patterns](c.Patterns, idle{})
 	c.Clients = cmp.Or[http.Clients](c.Clients, idle{})
 	c.Apps = cmp.Or[http.Apps](c.Apps, idle{})

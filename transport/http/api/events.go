@@ -71,6 +71,17 @@ type Event struct {
 	Undecoded string `json:"undecoded,omitempty"`
 }
 
+// Values is one page of the latest values of a topic.
+type Values struct {
+	// Values has a line of an event stream for each value. They are sorted by floe.key, and the operations of a key are in the order
+	// of their publishing. The context entry floe.time says when a value was published, unless that was under v0.16.0.
+	Values []Event `json:"values"`
+	// Keys is the number of keys that the request selects, on all pages.
+	Keys int `json:"keys"`
+	// Next, unless this is the last page, is the parameter "from" of the following one.
+	Next string `json:"next,omitempty"`
+}
+
 // StoppedStream is the response to stopping an event stream.
 type StoppedStream struct {
 	// Total is the number of events that the stream will have sent or reported as missed, from its start to its end.

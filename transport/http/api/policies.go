@@ -25,6 +25,9 @@ type Policy struct {
 	// Latest makes the topic hold the last event of each operation and floe.key, which every new subscriber gets first. It
 	// excludes Durable.
 	Latest bool `json:"latest,omitempty"`
+	// Key names the parameter, or a member of one as in "point.id", from which an event without floe.key gets its key. It needs
+	// Latest, and Slice definitions that have it. Changing it clears the values.
+	Key string `json:"key,omitempty"`
 	// Warning is set in the response to setting a policy that may not do what was meant.
 	Warning string `json:"warning,omitempty"`
 }

@@ -5,9 +5,11 @@ package eventargs
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"floe/topics/subject"
 	"floe/transport/http/api"
+	"floe/transport/latest"
 	"floe/transport/native"
 	"floe/transport/typed"
 )
@@ -18,6 +20,17 @@ func Encapsulation(ev *api.Received) []byte {
 		return ev.Data
 	}
 	return native.Payload(ev.Data)
+}
+
+// LineOfValue returns the line with which a stream carries a latest value.
+func LineOfValue(topic string, v latest.Value) api.Event {
+	return api.Event{Received: new(FromNative(native.ReceivedValue(topic, v), time.Now().UTC()))}
+}
+
+// FromNative converts an event that a node writes at the given time. The result shares its bytes and its context.
+func FromNative(r *native.Received, at time.Time) api.Received {
+	return api.Received{Topic: r.Topic, Operation: r.Operation, Cost: r.Cost, Context: r.Context, Data: r.Data,
+		Encapsulation: r.Encapsulation, Subject: r.Subject, Mode: &r.Mode, RawContext: r.RawContext, Time: at}
 }
 
 func subjectOf(topic, onSubject string) []byte {

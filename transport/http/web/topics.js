@@ -343,6 +343,7 @@ function policyNote(p) {
     p.durable ? `Durable: delivered at least once to Ice subscribers, declared queue groups and links, but not to other NATS or HTTP subscribers. An unreachable Ice subscriber is kept ${kept}. ` : '',
     p.retry_seconds ? `A failed event is repeated for ${time(p.retry_seconds)}, and then set aside. ` : '',
     p.latest ? 'Holds the last event of each operation and floe.key, which a new subscriber gets first. ' : '',
+    p.key ? `An event without floe.key takes it from its parameter ${p.key}. ` : '',
     p.receipts || p.latest ? 'floe answers each NATS request with a receipt. ' : '',
     p.max_age_seconds ? `Events expire after ${time(p.max_age_seconds)}${p.latest ? ', except as values for Ice subscribers and links' : ''}.` : '');
 }

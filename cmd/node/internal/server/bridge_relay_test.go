@@ -104,6 +104,6 @@ func (l channelTap) Push(id topics.ID, ev *delivery.Event, linked bool) {
 	l.events <- tap.got[0]
 }
 
-func (channelTap) PushValues(latest.Topic, []latest.Value, *delivery.Burst) {}
+func (channelTap) ValuesChanged(latest.Topic) {}
 
 func (channelTap) PutForGroups(topics.ID, string, *delivery.Event, *delivery.Burst) {}

@@ -221,6 +221,6 @@ func BenchmarkEventToMessage(b *testing.B) {
 	}
 }
 
-func (*recordingTap) PushValues(latest.Topic, []latest.Value, *delivery.Burst) {}
+func (*recordingTap) ValuesChanged(latest.Topic) {}
 
 func (*recordingTap) PutForGroups(topics.ID, string, *delivery.Event, *delivery.Burst) {}

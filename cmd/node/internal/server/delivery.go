@@ -59,7 +59,7 @@ func (n *Node) makeDelivery() error {
 		Workers:  func(topic, group string) int { return n.native.Workers(topic, group) },
 		Record:   FailedLine,
 		Budget:   n.budget,
-		Values:   latest.NewStore(latest.Config{View: n.cluster.View, Limit: int(memory / 4)}),
+		Values:   latest.NewStore(latest.Config{View: n.cluster.View, Limit: int(memory / 4), KeyOf: n.converter.KeyOf}),
 		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
 		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout,
 		StrictCost: o.IceService.Version.StrictCost,

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"floe/transport/http/api"
+	"floe/transport/http/eventargs"
 	"floe/transport/native"
 )
 
@@ -70,9 +71,7 @@ func (l *eventLines) next(ctx context.Context, from lineSource) (api.Event, erro
 
 	ev := api.Event{Missed: line.Missed, Gap: line.Gap, Linked: line.Linked}
 	if r := line.Event; r != nil {
-		l.last = api.Received{Topic: r.Topic, Operation: r.Operation, Cost: r.Cost, Context: r.Context,
-			Data: r.Data, Encapsulation: r.Encapsulation, Subject: r.Subject, Mode: &r.Mode,
-			RawContext: r.RawContext, Time: l.taken}
+		l.last = eventargs.FromNative(r, l.taken)
 		ev.Received = &l.last
 	}
 	return ev, nil

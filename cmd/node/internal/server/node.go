@@ -125,7 +125,7 @@ func New(c Config) (*Node, error) {
 	for _, step := range []func() error{
 		n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.holdDataDir, n.openCluster, n.makePresence,
 		n.makeFederation, n.openBudget,
-		n.makeDelivery, n.makeValues, n.makeHandover, n.makeIce, n.makeNative, n.makeConverter, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
+		n.makeConverter, n.makeDelivery, n.makeValues, n.makeHandover, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
 		n.makeKeeper, n.makeStatus, n.makeHTTP,
 	} {
 		if err := step(); err != nil {
@@ -265,6 +265,7 @@ func (n *Node) makeHTTP() error {
 		Serving:   n.standing.checks(standing.Probe),
 		Behind:    n.nodesBehind,
 		Events:    eventsAPI{n},
+		Values:    n.hub.Values(),
 		Patterns:  eventsAPI{n},
 		Workers:   n.native.Workers,
 		Converter: n.converter,

@@ -30,7 +30,7 @@ func (n *Node) awaitValues(ctx context.Context) {
 	n.values.AwaitValues(ctx)
 }
 
-// stopValues hands the values over within half of the remaining time. The rest is for the spool.
+// stopValues hands the values over and saves them within half of the remaining time. The rest is for the spool.
 func (n *Node) stopValues(ctx context.Context) {
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
@@ -43,9 +43,9 @@ type valueMetrics struct{ store *latest.Store }
 
 var (
 	valuesHeld = prometheus.NewDesc("floe_latest_values", "Values of topics with --latest that this node holds.", nil, nil)
-	valueBytes = prometheus.NewDesc("floe_latest_bytes", "Memory of those values. It is limited to a quarter of --queue-memory.", nil, nil)
+	valueBytes = prometheus.NewDesc("floe_latest_bytes", "Memory of those values. New keys are limited to a quarter of --queue-memory.", nil, nil)
 	valueSkips = prometheus.NewDesc("floe_latest_skipped_total",
-		"Values that were replaced before they were sent to a receiver (an Ice subscriber or a link) or to another node.", []string{"to"}, nil)
+		"Values that were replaced before they were sent to a receiver (a subscriber or a link) or to another node.", []string{"to"}, nil)
 	valueRefusals = prometheus.NewDesc("floe_latest_refused_total",
 		"Events that a topic with --latest has refused, so that it keeps its former value.", []string{"reason"}, nil)
 )

@@ -87,6 +87,7 @@ func (d *desiredSettings) addPolicy(at place, args []string) error {
 		f.DurationVar(&p.Retry, "retry", 0, "")
 		f.BoolVar(&p.Receipts, "receipts", false, "")
 		f.BoolVar(&p.Latest, "latest", false, "")
+		f.StringVar(&p.Key, "key", "", "")
 		f.DurationVar(&p.MaxAge, "max-age", 0, "")
 	})
 	if err == nil {
@@ -216,7 +217,7 @@ func (p *applyPlan) policies(desired map[string]setting[fsm.Policy]) (ops []fsm.
 		}
 	}
 	for _, pattern := range slices.Sorted(maps.Keys(desired)) {
-		if want := desired[pattern].value.StoredAt(p.all.Version); want != current[pattern] {
+		if want := desired[pattern].value; want != current[pattern] {
 			ops = append(ops, fsm.SetPolicy{Policy: want})
 			if warning := subject.FalseWildcardWarning(pattern); warning != "" {
 				p.warn("%s", warning)

@@ -14,6 +14,7 @@ import (
 	"floe/routing"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/slice"
 )
 
 // An undo file has the line undoMagic followed by the cluster id, then one encoded command per line in base64, and then
@@ -72,6 +73,9 @@ func Simulate(v *fsm.View, ops []fsm.Op) (Simulation, error) {
 	after, change, err := v.Simulate(s.batch)
 	if err != nil {
 		return s, withoutPart(err)
+	}
+	if err := slice.CheckKeys(v, after); err != nil {
+		return s, err
 	}
 	s.after, s.revertible = after, !change.Cut && !slices.ContainsFunc(ops, isSetting)
 	return s, nil

@@ -24,7 +24,7 @@ func (p *applyPlan) undoPolicies(v *fsm.View, u *undoFile, run []fsm.Op) (*fsm.V
 			if err := o.Policy.Check(); err != nil {
 				return nil, err
 			}
-			if current[o.Policy.Pattern] != o.Policy.StoredAt(v.Version) {
+			if current[o.Policy.Pattern] != o.Policy {
 				ops = append(ops, o)
 			}
 		case fsm.DropPolicy:

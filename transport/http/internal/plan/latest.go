@@ -56,7 +56,24 @@ func (t Transition) unanswered(cleared []string) []string {
 // answersRequests reports whether floe answers a NATS request with a receipt.
 func answersRequests(p fsm.Policy) bool { return p.Receipts || p.Latest }
 
-// latestWarnings describes the result of [Transition.Cleared].
+// gainingWithoutKey returns the visible topics with subscribers or links that begin to hold values, and take no key from a parameter.
+func (t Transition) gainingWithoutKey() (names []string) {
+	if slices.Equal(t.Before.LatestPeriods, t.After.LatestPeriods) {
+		return nil
+	}
+
+	for topic := range t.Before.Graph.WithReceivers() {
+		was, is := t.Before.PolicyOf(topic.Name), t.After.PolicyOf(topic.Name)
+		gains := is.Latest && is.Key == "" && (!was.Latest || was.Key != "")
+		if gains && t.After.Graph.ID(topic.Name) != 0 && t.Viewer.Allows(access.See, topic.Name) {
+			names = append(names, topic.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// latestWarnings describes what the change does to latest values. cleared is the result of [Transition.Cleared].
 func (t Transition) latestWarnings(cleared []string) (all []string) {
 	if len(cleared) > 0 {
 		all = append(all, "this clears "+ValuesOf(cleared)+"; a slow subscriber or a link that is down never gets them, and no undo brings them back")
@@ -64,6 +81,10 @@ func (t Transition) latestWarnings(cleared []string) (all []string) {
 	if names := t.unanswered(cleared); len(names) > 0 {
 		all = append(all, "this ends --latest for "+quotedList(names)+"; a publisher that waits for a receipt, as a NATS request "+
 			"does, now gets an error although its event may be delivered")
+	}
+	if names := t.gainingWithoutKey(); len(names) > 0 {
+		all = append(all, "with --latest and no --key, "+quotedList(names)+" will hold one value for each operation and floe.key, and "+
+			"subscribers may skip all others; if the publishers name their device in a parameter instead, add --key with its name")
 	}
 	return all
 }

@@ -35,6 +35,7 @@ func TestPlanNamesExactlyTheTopicsThatLoseTheirValuesOrReceipts(t *testing.T) {
 		"narrowed":              {ops: []fsm.Op{drop, setLatest("a.x")}, cleared: []string{"a.y"}, endsReceipts: true},
 		"widened":               {ops: []fsm.Op{drop, setLatest(">")}},
 		"extended":              {ops: []fsm.Op{set(fsm.Policy{Latest: true, MaxAge: time.Second})}},
+		"given a key":           {ops: []fsm.Op{set(fsm.Policy{Latest: true, Key: "id"})}, cleared: both},
 		"removed without topic": {ops: []fsm.Op{fsm.DropPolicy{Pattern: "c"}}},
 		"destroyed":             {ops: []fsm.Op{fsm.DestroyTopic{Name: "a.x"}, fsm.DestroyTopic{Name: "b"}}, cleared: []string{"a.x"}},
 		"destroyed and removed": {ops: []fsm.Op{fsm.DestroyTopic{Name: "a.x"}, fsm.DestroyTopic{Name: "a.y"}, drop}, cleared: both},
@@ -66,5 +67,18 @@ func TestPlanNamesNoClearedTopicThatAGrantHides(t *testing.T) {
 	change := plan.Transition{Before: before, After: after(t, before, fsm.DropPolicy{Pattern: "*"}), Viewer: before.Grants.For(clientOf["cert:app"])}
 	if got := change.Cleared(); !slices.Equal(got, []string{"a"}) {
 		t.Errorf("got %q, want only a", got)
+	}
+}
+
+func TestPlanWarnsIfATopicWithReceiversGainsLatestWithoutAKey(t *testing.T) {
+	before := stateOf(t, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "held"}, fsm.CreateTopic{Name: "idle"}, setLatest("held"),
+		subscribe("a", "s"), subscribe("held", "s"), fsm.Link{From: "idle", To: "held"})
+	withKey := fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Latest: true, Key: "id"}}
+
+	for op, want := range map[fsm.Op]string{setLatest("*"): `with --latest and no --key, "a" will hold`, setLatest("idle"): "", withKey: ""} {
+		got := strings.Join(plan.Transition{Before: before, After: after(t, before, op)}.Plan(t.Context()).Warnings, "\n")
+		if !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("%v: the warnings are %q, want %q", op, got, want)
+		}
 	}
 }

@@ -72,7 +72,9 @@ on stderr. If the node fails and --addr lists others, the command fails over and
 says so on stderr; events published meanwhile are lost. Events arrive at most
 once, even on a durable topic. In floe admin it needs --count.
 
-On a topic with the policy --latest, its values come first, so --count 1 reads one.
+On a topic with the policy --latest, its values come first. With --current, the
+command prints only those, sorted by key, and exits; its exit code is 1 if there
+is none.
 
 With --match, the arguments are NATS patterns: * is one part between dots, and >
 is all the rest. They match all topics, including later ones, and subjects
@@ -93,6 +95,10 @@ interfaces define an operation differently, select one with --interface, or
 one for each topic or pattern, as in --interface odo=Odometry,power=Battery.`,
 			Flags: func(f *pflag.FlagSet) {
 				f.Var(flagvalue.Number(0, 0, math.MaxInt32), "count", "exit after this many events; 0: never")
+				f.Bool("current", false, "print the values of topics with --latest, and exit")
+				flagvalue.MarkNotInherited(f, "current")
+				f.Var(flagvalue.Text(""), "key", "with --current, print only the values of this `KEY`")
+				flagvalue.MarkNotInherited(f, "key")
 				f.Bool("match", false, "follow patterns, such as 'orders.*' or '>'")
 				flagvalue.MarkNotInherited(f, "match")
 				f.Var(flagvalue.Text(""), "recording", "print the events recorded in `FILE`, without a node; - for stdin")
@@ -100,7 +106,7 @@ one for each topic or pattern, as in --interface odo=Odometry,power=Battery.`,
 				f.Var(flagvalue.Text("floe sub"), "name", "`NAME` of this subscriber in floe clients")
 				sliceFlags(f)
 			},
-			Example: "floe sub A B --count 10\nfloe sub A --addr 10.0.0.1:7480,10.0.0.2:7480",
+			Example: "floe sub A B --count 10\nfloe sub A --addr 10.0.0.1:7480,10.0.0.2:7480\nfloe sub plant.points --current --key door --args",
 			Run:     runSub},
 	}
 }

@@ -33,7 +33,11 @@ func runSub(ctx context.Context, s *command.Session, c *command.Call) error {
 	if live && len(c.Args) == 0 {
 		return command.Usagef("`sub' takes `TOPIC...', not 0 arguments")
 	}
-	if live && s.Shell && limit == 0 {
+	current := c.Bool("current")
+	if err := checkCurrentFlags(c); err != nil {
+		return err
+	}
+	if live && s.Shell && limit == 0 && !current {
 		return command.Usagef("in the shell `sub' needs --count, as it would never end")
 	}
 	if !live && c.Bool("args") {
@@ -58,9 +62,12 @@ func runSub(ctx context.Context, s *command.Session, c *command.Call) error {
 	}
 	p := eventPrinter{Session: s, definitions: definitions, wantsValues: to.Values, terminal: console.WritesToTerminal(s.Out),
 		limit: limit, lines: &lineBuffer{to: s.Out, failed: func() {}}}
-	if live {
+	switch {
+	case current:
+		err = p.printCurrent(ctx, c, to)
+	case live:
 		err = p.printStream(ctx, to)
-	} else {
+	default:
 		err = p.printRecording(ctx, c.Text("recording"), to)
 	}
 	return cmp.Or(p.finish(), err)

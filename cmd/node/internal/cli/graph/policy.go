@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -46,7 +47,13 @@ With --latest, a topic holds the last event of each operation and floe.key, on
 every node. A subscriber or link gets those values first and then newer ones; it
 may skip or repeat some, but ends on the last. floe answers NATS requests to such
 a topic itself. Its pattern must not overlap a durable one. Use it for state, and
-never for commands. Create each topic: a subject without one holds no values.`,
+never for commands. Create each topic: a subject without one holds no values.
+
+With --key, an event without floe.key takes it from the parameter NAME, or from a
+member of one, as in point.id. That must be a string, an integer or an enumerator
+in the definitions of floe slice load. Operations without it have no key, and an
+event that the definitions do not explain is refused. Patterns that overlap need
+the same --key, and changing it clears the values.`,
 			Flags: func(f *pflag.FlagSet) {
 				command.AddPlanFlags(f)
 				f.Bool("durable", false, "deliver acknowledged events at least once")
@@ -58,15 +65,16 @@ never for commands. Create each topic: a subject without one holds no values.`,
 				f.Var(never, "retry", "with --durable, repeat an event that a subscriber fails on for this long, then set it aside")
 				f.Bool("receipts", false, "with --durable, answer each NATS request once its event is on disk")
 				f.Bool("latest", false, "hold the last event of each operation and floe.key for new subscribers")
+				f.Var(flagvalue.Text(""), "key", "with --latest, take a missing floe.key from the parameter `NAME`")
 				unlimited := flagvalue.Duration(0)
 				unlimited.Text = ""
 				f.Var(unlimited, "max-age", "drop events that have waited for longer than this")
-				for _, name := range []string{"durable", "keep", "retry", "receipts", "latest", "max-age"} {
+				for _, name := range []string{"durable", "keep", "retry", "receipts", "latest", "key", "max-age"} {
 					flagvalue.MarkNotInherited(f, name)
 				}
 			},
 			Example: "floe policy set 'orders.>' --durable --keep 24h --retry 5s\nfloe policy set 'robot.*.cmd' --max-age 2s\n" +
-				"floe policy set 'robot.*.state' --latest",
+				"floe policy set 'robot.*.state' --latest\nfloe policy set plant.points --latest --key name",
 			Run: runPolicySet},
 		{Name: "list", Parent: "policy", HasJSON: true, HasStale: true,
 			Short: "list the policies", Example: "floe policy list", Run: runPolicyList},
@@ -111,7 +119,7 @@ func policyDiff(old, next fsm.Policy) (lines []string) {
 
 func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) error {
 	p := fsm.Policy{Pattern: c.Args[0], Durable: c.Bool("durable"), Keep: c.Duration("keep"), MaxAge: c.Duration("max-age"),
-		Retry: c.Duration("retry"), Receipts: c.Bool("receipts"), Latest: c.Bool("latest")}
+		Retry: c.Duration("retry"), Receipts: c.Bool("receipts"), Latest: c.Bool("latest"), Key: c.Text("key")}
 	if err := p.Check(); err != nil {
 		return command.Usagef("%v", err)
 	}
@@ -124,6 +132,9 @@ func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) erro
 	}
 	if old.Latest && !c.Flags.Changed("latest") {
 		return command.Usagef("this replaces the policy --latest of %s: add --latest to keep its values, or --latest=false", p.Pattern)
+	}
+	if old.Key != "" && p.Latest && !c.Flags.Changed("key") {
+		return command.Usagef("this replaces the policy of %s: add --key %s to keep its values, or --key=", p.Pattern, old.Key)
 	}
 
 	var set api.Policy
@@ -192,6 +203,10 @@ func runPolicyList(ctx context.Context, s *command.Session, _ *command.Call) err
 		if showsLatest {
 			header += "\tLATEST"
 		}
+		showsKey := slices.ContainsFunc(all, func(p api.Policy) bool { return p.Key != "" })
+		if showsKey {
+			header += "\tKEY"
+		}
 
 		w := s.Columns(header)
 		for _, p := range all {
@@ -202,6 +217,9 @@ func runPolicyList(ctx context.Context, s *command.Session, _ *command.Call) err
 			}
 			if showsLatest {
 				console.Fprintf(w, "\t%s", yesOrNo(p.Latest))
+			}
+			if showsKey {
+				console.Fprintf(w, "\t%s", cmp.Or(p.Key, "-"))
 			}
 			console.Fprintf(w, "\n")
 		}

@@ -18,7 +18,7 @@ var guardedFlag = map[string]string{"only": "prune", "match": "prune", "exit-cod
 
 // refusedGuards lists, by command, the limits and guards that it takes only from its own command line.
 var refusedGuards = map[string][]string{
-	"floe policy set": {"durable", "keep", "retry", "receipts", "latest", "max-age"},
+	"floe policy set": {"durable", "keep", "retry", "receipts", "latest", "key", "max-age"},
 	"floe admin":      {"check", "diff", "if-version"},
 }
 
