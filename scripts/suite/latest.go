@@ -16,6 +16,9 @@ import (
 // latest is the workload of topics with the policy --latest.
 const latest = "latest"
 
+// crowd adds large values and many late subscribers to that workload.
+const crowd = "crowd"
+
 // newLatest returns nil if the run begins on another release, which may not know the policy. For the same reason it leaves out a far
 // cluster that runs one.
 func (r *run) newLatest() *workload.Latest {
@@ -24,7 +27,7 @@ func (r *run) newLatest() *workload.Latest {
 	}
 
 	w := &workload.Latest{Log: r.log, Records: r.latestLog, Seed: r.options.Seed, Host: r.lab.ClientHost(), Length: r.options.Time,
-		Sites: []workload.Site{{Name: lab.HomeSite, Nodes: r.nodes}}}
+		Crowd: r.options.Workload.has(crowd), Sites: []workload.Site{{Name: lab.HomeSite, Nodes: r.nodes}}}
 	if r.federation != nil && r.options.FarBinary == "" {
 		w.Sites = r.federation.Sites[:]
 	}
@@ -36,7 +39,7 @@ func (r *run) finishLatest(ctx context.Context) {
 	if r.runInfo.QuietFrom == 0 {
 		return
 	}
-	if err := r.latest.SubscribeLate(); err != nil {
+	if err := r.latest.SubscribeLate(ctx); err != nil {
 		r.runInfo.Flaws = append(r.runInfo.Flaws, check.Omission{What: "the late subscribers", Reason: err.Error()})
 		return
 	}

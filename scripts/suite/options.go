@@ -33,7 +33,7 @@ func jepsenHelp() string {
 
 Flags:
   --workload NAME,...|all   ` + strings.Join(allWorkloads, ", ") + `;
-                            all omits durable; latest; relay; federation, which adds a second cluster; procedures and
+                            all omits durable; latest and crowd; relay; federation, which adds a second cluster; procedures and
                             linked-procedures, which the steps from deploy to throw need; and paths, for hide and nonames
   --nemesis KIND,...|all    ` + wrapKinds() + `
   --time 120s, --seed N     the length and the seed of a random run
@@ -199,6 +199,8 @@ func parseOptions(args []string) (options, error) {
 		return o, usage(jepsenUsage, "the workload federation starts its own clusters, so it cannot be used with --addr")
 	case o.Workload.has(durable) && o.external():
 		return o, usage(jepsenUsage, "the workload durable must know which disks were lost, so it cannot be used with --addr")
+	case o.Workload.has(crowd) && !o.Workload.has(latest):
+		return o, usage(jepsenUsage, "the workload crowd needs the workload latest")
 	case o.Workload.has(latest) && o.external():
 		return o, usage(jepsenUsage, "the workload latest must know which nodes crashed, so it cannot be used with --addr")
 	case o.Workload.has(recordsWorkload) && o.external():

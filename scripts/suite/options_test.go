@@ -34,7 +34,7 @@ func TestBadOptionsAreUsageErrors(t *testing.T) {
 		"--workload fish", "--nemesis murder", "--nemesis", "--nodes 4", "--nodes x", "--non-voters 3", "--non-voters -1", "--time 5s", "--time soon",
 		"--seed -1", "--seed x", "--fast", "extra", "--report=", "--nemesis kill --other-binary floe",
 		"--scenario x --nemesis kill", "--scenario=", "--hook x", "--addr nowhere", "--addr a:1 --tls", "--addr a:1 --nemesis kill",
-		"--node-flag --id=x", "--node-flag=", "--rate -1", "--workload relay,routes", "--workload latest --addr h:1",
+		"--node-flag --id=x", "--node-flag=", "--rate -1", "--workload relay,routes", "--workload latest --addr h:1", "--workload crowd",
 		"--far-binary floe", "--workload paths",
 		"--workload federation --round-trip -1s", "--workload federation --round-trip 80ms --balancer",
 	} {

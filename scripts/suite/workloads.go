@@ -18,7 +18,7 @@ type workloads []string
 var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk", "backlogs", "nats"}
 
 // specialWorkloads lists the workloads that run only if they are named.
-var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures, paths, recordsWorkload, relay, latest}
+var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures, paths, recordsWorkload, relay, latest, crowd}
 
 // scenarioWorkloads is the default for a scenario on a cluster that the suite starts.
 var scenarioWorkloads = workloads{"graph", "routes", "meids", "events", "nats"}

@@ -228,7 +228,8 @@ var Guarantees = []Guarantee{
 	{ReceiptRefusals, Delivery, "--workload durable, and a full or failing disk",
 		`An event whose publisher got "no responders" instead of a receipt reaches nobody`},
 	{LatestEndsOnLast, Delivery, "--workload latest",
-		"Once faults end, every subscriber of a latest-value topic ends on the last value of each operation and key, unless a crash lost it"},
+		"Once faults end, every subscriber of a latest-value topic ends on the last value of each operation and key, " +
+			"also after a power cut of all nodes, unless a crash lost it before it was saved"},
 	{LatestGoesForward, Delivery, "--workload latest",
 		"A NATS or HTTP subscriber never goes back to an older value on one connection"},
 	{LinksPath, Delivery, "--workload federation",

@@ -119,16 +119,18 @@ func (h Harm) isReportedBy(e history.Event, period Span) bool {
 
 // reportingPeriods holds, by a part of their text, the problems that floe status lists for a while after their cause.
 var reportingPeriods = map[string]time.Duration{
-	"queued events were dropped":      lossShown,
-	"RMR messages were dropped in":    lossShown,
-	brokenStreamText:                  lossShown,
-	"manifest could not be used":      lossShown,
-	"returned with an empty":          lossShown,
-	"and keeps its former value":      lossShown,
-	"are set aside in":                365 * 24 * time.Hour, // until an operator deletes the files
-	"publish was refused":             time.Minute,
-	"publishes were refused":          time.Minute,
-	"delivered to in the last minute": time.Minute,
+	"queued events were dropped":             lossShown,
+	"RMR messages were dropped in":           lossShown,
+	brokenStreamText:                         lossShown,
+	"manifest could not be used":             lossShown,
+	"returned with an empty":                 lossShown,
+	"and keeps its former value":             lossShown,
+	"no node has outlived a crash":           lossShown,
+	"the saved latest values cannot be read": lossShown,
+	"are set aside in":                       365 * 24 * time.Hour, // until an operator deletes the files
+	"publish was refused":                    time.Minute,
+	"publishes were refused":                 time.Minute,
+	"delivered to in the last minute":        time.Minute,
 }
 
 // InReportingPeriod reports whether there are problems, and all may still be listed after that long without a fault.

@@ -14,7 +14,7 @@ type holding struct {
 }
 
 const (
-	// copyTime is how long two nodes without a fault may take to copy a value.
+	// copyTime is how long two nodes without a fault may take to copy a value, and one to save it.
 	copyTime = 2 * time.Second
 	// reconnectTime is how long they may need after a fault to notice a dead stream, and to open another.
 	reconnectTime = 5 * time.Second
@@ -54,18 +54,24 @@ func (run LatestRun) copyOf(h holding, other string) (copied holding, isCertain 
 	return holding{other, start + int64(copyTime)}, start != history.Never
 }
 
-// keeps reports whether no crash can take the value of a holding. A node that stops gives its values to another or to a file. The
-// history does not show which, so from then on a crash of any of the nodes counts.
+// keeps reports whether no crash can take the value of a holding. A node that stops or leaves may give its values to another. The
+// history does not show to which, so from then on a crash of any of the nodes counts. But a node that has run without a fault has saved
+// the value, and then only the loss of its files takes it.
 func (run LatestRun) keeps(h holding, nodes []string) bool {
-	stopped := history.Never
+	stopped, left := history.Never, history.Never
 	for _, f := range run.Faults {
 		if f.passesValuesOn() && f.affects(h.node) && f.lastExit() >= h.at {
 			stopped = min(stopped, f.Start)
+			if !f.has(Clean) {
+				left = min(left, f.Start)
+			}
 		}
 	}
+	saved, isSaved := run.copyOf(h, h.node)
 
 	return !slices.ContainsFunc(run.Faults, func(f Fault) bool {
-		if !f.mayExit() || f.passesValuesOn() {
+		sparesFile := isSaved && f.sparesFiles() && saved.at <= f.Start && f.lastExit() < left
+		if !f.mayExit() || f.passesValuesOn() || sparesFile {
 			return false
 		}
 		hitsHolder := f.affects(h.node) && f.lastExit() >= h.at
@@ -73,6 +79,9 @@ func (run LatestRun) keeps(h holding, nodes []string) bool {
 		return hitsHolder || hitsTaker
 	})
 }
+
+// sparesFiles reports whether the fault's nodes return with all that they have synced.
+func (f Fault) sparesFiles() bool { return f.Kind == "kill" || f.Kind == "power" }
 
 // passesValuesOn reports whether the fault's nodes lose no value as they go. One that leaves beside a fault may find no taker, and
 // its directory is deleted.

@@ -150,7 +150,15 @@ func TestLatestExcusesOnlyAValueThatNoSurvivorHad(t *testing.T) {
 		{"a crash long after", func(h *latestHistory) { h.fault("kill", "kill", 25, 26, "n1") }, false},
 		{"a crash before", func(h *latestHistory) { h.fault("kill", "kill", 18, 19.9, "n1") }, false},
 		{"a crash of another node", func(h *latestHistory) { h.fault("kill", "kill", 20.1, 22, "n2") }, false},
-		{"a crash of all nodes", func(h *latestHistory) { h.fault("kill", "kill", 50, 52, "n1", "n2", "n3") }, true},
+		{"a crash of all nodes at once", func(h *latestHistory) { h.fault("kill", "kill", 21, 23, "n1", "n2", "n3") }, true},
+		{"a later crash of all nodes", func(h *latestHistory) { h.fault("kill", "kill", 23, 25, "n1", "n2", "n3") }, false},
+		{"a later power cut", func(h *latestHistory) { h.fault("power", "power", 23, 25, "n1", "n2", "n3") }, false},
+		{"the later loss of all files", func(h *latestHistory) { h.fault("empty", "empty", 50, 52, "n1", "n2", "n3") }, true},
+		{"a leave, and a crash of the nodes that may just have taken it", func(h *latestHistory) {
+			h.fault("partition", "partition", 19, 30, "n2", "n3")
+			h.fault("churn", "leave", 30.1, 31, "n1")
+			h.fault("kill", "kill", 31.5, 33, "n2", "n3")
+		}, true},
 		{"a crash during a cut", func(h *latestHistory) {
 			h.fault("partition", "partition", 19, 30, "n1")
 			h.fault("kill", "kill", 25, 26, "n1")
@@ -181,7 +189,7 @@ func TestLatestExcusesOnlyAValueThatNoSurvivorHad(t *testing.T) {
 func TestLatestIsKeptOnlyIfAValueHadToSurvive(t *testing.T) {
 	healthy, _ := judgeLatest(func(h *latestHistory) { h.late("n1", "go 2") })
 	crashed, _ := judgeLatest(func(h *latestHistory) {
-		h.fault("kill", "kill", 50, 52, "n1", "n2", "n3")
+		h.fault("empty", "empty", 50, 52, "n1", "n2", "n3")
 		h.late("n1")
 	})
 	unsettled, _ := judgeLatest(func(h *latestHistory) {

@@ -25,6 +25,8 @@ type Latest struct {
 	Host string
 	// Length is the planned time of the run.
 	Length time.Duration
+	// Crowd adds large values, and many late subscribers that are slow to begin.
+	Crowd bool
 
 	subscribed  context.Context
 	unsubscribe context.CancelFunc
@@ -64,13 +66,18 @@ func (w *Latest) Setup(ctx context.Context) error {
 			return fmt.Errorf("link the latest values of %s: %w", site.Name, err)
 		}
 	}
+	if w.Crowd {
+		if err := w.publishLarge(); err != nil {
+			return fmt.Errorf("publish the large values: %w", err)
+		}
+	}
 	return w.subscribeAll("early")
 }
 
 func (w *Latest) createTopics(ctx context.Context, site Site) error {
 	c := newClient(site.Nodes[0])
 	defer c.Close()
-	for _, topic := range []string{check.StateTopic, check.StateCopy} {
+	for _, topic := range append([]string{check.StateTopic, check.StateCopy}, laterCopies...) {
 		if _, err := c.SetPolicy(ctx, api.Policy{Pattern: topic, Latest: true}); err != nil {
 			return err
 		}
@@ -109,6 +116,7 @@ func (w *Latest) Run(ctx context.Context) {
 
 	began, publishers := time.Now(), 0
 	for _, site := range w.Sites {
+		all.Go(func() { w.linkLater(ctx, site) })
 		for _, n := range site.Nodes {
 			for _, protocol := range latestProtocols {
 				publishers++
@@ -120,8 +128,47 @@ func (w *Latest) Run(ctx context.Context) {
 	}
 }
 
-// SubscribeLate adds as many subscribers as Setup has. Call it after Run has returned.
-func (w *Latest) SubscribeLate() error { return w.subscribeAll("late") }
+// laterCopies are the topics that get a link from [check.StateTopic] during the run, at even intervals.
+var laterCopies = []string{"state-copy-1", "state-copy-2", "state-copy-3"}
+
+// linkLater makes those links through any node that accepts them.
+func (w *Latest) linkLater(ctx context.Context, site Site) {
+	began := time.Now()
+	for i, topic := range laterCopies {
+		sleep(ctx, time.Until(began.Add(w.Length*time.Duration(i+1)/time.Duration(len(laterCopies)+1))))
+		for attempt := 0; ctx.Err() == nil && linkCopy(ctx, site.Nodes[attempt%len(site.Nodes)], topic) != nil; attempt++ {
+			sleep(ctx, latestPace)
+		}
+	}
+}
+
+// linkCopy also succeeds if the link exists.
+func linkCopy(ctx context.Context, n Node, topic string) error {
+	c := newClient(n)
+	defer c.Close()
+	_, err := c.Link(ctx, api.NewLink{From: check.StateTopic, To: topic, Replace: true})
+	return err
+}
+
+// SubscribeLate adds as many subscribers as Setup has, those of the later copies, and the crowd. Call it after Run has returned.
+func (w *Latest) SubscribeLate(ctx context.Context) error {
+	for _, site := range w.Sites {
+		for i, topic := range laterCopies {
+			n := site.Nodes[i%len(site.Nodes)]
+			if err := linkCopy(ctx, n, topic); err != nil { // faults may have kept it from being made
+				return fmt.Errorf("link %s: %w", topic, err)
+			}
+			w.followOn(n, check.LatestRecord{Site: site.Name, Node: n.Name, Topic: topic}, "late")
+		}
+	}
+
+	if w.Crowd {
+		if err := w.subscribeCrowd(); err != nil {
+			return fmt.Errorf("subscribe the crowd: %w", err)
+		}
+	}
+	return w.subscribeAll("late")
+}
 
 // Close stops the subscribers.
 func (w *Latest) Close() {

@@ -212,6 +212,6 @@ func (w *Latest) begin(s check.LatestRecord) valueHandler {
 	return func(operation, key, text string) {
 		now := w.Records.Now()
 		w.Records.Write(check.LatestRecord{Subscriber: s.Subscriber, Operation: operation, Key: key,
-			Value: strings.TrimSuffix(text, padding), Span: check.Span{Start: now, End: now}})
+			Value: strings.TrimSuffix(strings.TrimSuffix(text, padding), largePadding), Span: check.Span{Start: now, End: now}})
 	}
 }
