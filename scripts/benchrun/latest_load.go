@@ -19,12 +19,13 @@ type latestRun struct {
 	publisher jetstream.JetStream
 	refusals  chan error // holds the first update that was not confirmed
 	watchers  []*watcher
-	version   uint32 // the highest that was published
+	version   uint32        // the highest that was published
+	pace      time.Duration // between the beginnings of two passes; 0 for full speed
 }
 
 // withLatest starts the servers and clients for a number of keys, and calls measure.
 func withLatest(ctx context.Context, b *bench, kind system, keys int, measure func(*latestRun) (sample, error)) (sample, error) {
-	// floe keeps its values in memory, so JetStream need not sync them either.
+	// floe saves its values in the background, so JetStream need not sync each either.
 	cluster := natsCluster{nodes: 3, jetStream: true, defaultSync: true}
 
 	return cluster.with(ctx, b, kind, []string{stateName}, func(f *natsFleet) (_ sample, err error) {
@@ -98,7 +99,8 @@ func (r *latestRun) update(ctx context.Context, firstKey, keys, passes int) (too
 	}
 
 	begin := time.Now()
-	for range passes {
+	for pass := range passes {
+		time.Sleep(time.Until(begin.Add(time.Duration(pass) * r.pace)))
 		if err := r.publishPass(ctx, firstKey, keys); err != nil {
 			return 0, 0, err
 		}
@@ -171,6 +173,18 @@ func (l latestRate) run(ctx context.Context, b *bench, kind system) (sample, err
 			skipped:    100 * (due - float64(received)) / due,
 			cpuUpdate:  (after - before).Seconds() * 1e6 / updates,
 		}, errors.Join(err, errBefore, errAfter)
+	})
+}
+
+// latestSteady updates one key every millisecond, without waiting for the watchers.
+type latestSteady struct{ updates int }
+
+func (l latestSteady) run(ctx context.Context, b *bench, kind system) (sample, error) {
+	return withLatest(ctx, b, kind, 1, func(r *latestRun) (sample, error) {
+		r.pace = time.Millisecond
+		_, received, err := r.update(ctx, 0, 1, l.updates)
+		due := float64(l.updates * len(r.watchers))
+		return sample{skipped: 100 * (due - float64(received)) / due}, err
 	})
 }
 
