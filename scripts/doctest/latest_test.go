@@ -1,6 +1,7 @@
 package doctest_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -8,24 +9,48 @@ import (
 	"floe/scripts/peers"
 )
 
+var idAndTime = regexp.MustCompile(`floe\.id=[\w-]{33}|floe\.time=\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z|(?m)^ +`)
+
 // Package e2e/web runs the page's dashboard, because it has the browser.
-func TestLatestExamplesGetTheValuesOfAnEarlierPublisher(t *testing.T) {
+func TestLatestPageGivesTheOutputThatItShows(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
 	python := peers.PythonWithIce(t)
 	r := newPageShell(t, "docs/use/latest.md")
-	commands := shellBlocks(t, readPage(t, "latest.md"))
-	r.write("Robot.ice", blockIn(t, "latest.md", "slice"))
-	r.runLines(strings.Join(commands[0].lines, "\n"))
 
-	r.write("main.py", blockIn(t, "latest.md", "python"))
-	want := strings.TrimSpace(blockIn(t, "latest.md", "text"))
-	if out, err := r.try(python + " main.py"); err != nil || strings.TrimSpace(out) != want {
-		t.Fatalf("the Ice program printed %q, want %q: %v\n%s", out, want, err, r.logs())
+	var command, printed string
+	compared := 0
+	run := func(line string) {
+		out, err := r.try(line)
+		if err != nil {
+			t.Fatalf("%s: %v\n%s\n%s", line, err, out, r.logs())
+		}
+		command = line
+		printed += out
 	}
-
-	out, err := r.try(commands[1].lines[0])
-	if err != nil || !strings.Contains(out, "floe.key=r1") || !strings.Contains(out, "charging") {
-		t.Errorf("floe sub printed %q, want the last mode of r1: %v", out, err)
+	for _, block := range fenced.FindAllStringSubmatch(readPage(t, "latest.md"), -1) {
+		switch language, code := block[1], block[2]; {
+		case language == "slice":
+			r.write("Robot.ice", code)
+		case language == "sh" && strings.TrimSpace(code) == "floe dev":
+			r.runLines(code)
+		case language == "sh":
+			printed = ""
+			for line := range strings.Lines(code) {
+				run(strings.TrimSpace(line))
+			}
+		case language == "python":
+			printed = ""
+			r.write("main.py", code)
+			run(python + " main.py")
+		case language == "text" && command != "":
+			compared++
+			if idAndTime.ReplaceAllString(printed, "") != idAndTime.ReplaceAllString(code, "") {
+				t.Errorf("%s printed:\n%s\nthe page shows:\n%s", command, printed, code)
+			}
+		}
+	}
+	if compared < 5 {
+		t.Errorf("compared %d outputs, want those of all steps", compared)
 	}
 }

@@ -49,8 +49,15 @@ exports.latestValues = async (visit) => {
  */
 exports.latestDashboard = async (visit, { script, node }) => {
   const page = await visit.open({});
+  let isCut = false;
+  await page.routeWebSocket(/:4223/, (client) => {
+    const server = client.connectToServer();
+    server.onMessage((message) => isCut || client.send(message));
+  });
+  await page.reload();
   await run(page, script);
-  await holds(page, 'body', 'r1: charging', 'r2: parked');
+  await holds(page, 'body', 'Live', 'r1: charging', 'r2: parked');
+  assert.match(await page.locator('p').first().innerText(), /\(\d+ s old\)$/);
 
   await publishMode(node, 'r2', 'docking');
   await holds(page, 'body', 'r2: docking');
@@ -59,5 +66,11 @@ exports.latestDashboard = async (visit, { script, node }) => {
   await run(page, script);
   await holds(page, 'body', 'r1: charging', 'r2: docking');
   assert.equal(await page.locator('p').count(), 2);
+
+  isCut = true;
+  await holds(page, 'h1', 'No connection');
+  await publishMode(node, 'r1', 'stopped');
+  isCut = false;
+  await holds(page, 'body', 'Live', 'r1: stopped');
   await visit.done(page);
 };
