@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sys/unix"
 )
 
 // latestRun is a cluster of three nodes with one publisher, and a watcher on each node.
@@ -100,7 +101,7 @@ func (r *latestRun) update(ctx context.Context, firstKey, keys, passes int) (too
 
 	begin := time.Now()
 	for pass := range passes {
-		time.Sleep(time.Until(begin.Add(time.Duration(pass) * r.pace)))
+		sleepUntil(begin.Add(time.Duration(pass) * r.pace))
 		if err := r.publishPass(ctx, firstKey, keys); err != nil {
 			return 0, 0, err
 		}
@@ -122,6 +123,13 @@ func (r *latestRun) update(ctx context.Context, firstKey, keys, passes int) (too
 		received += updates
 	}
 	return took, received, nil
+}
+
+// sleepUntil is more exact than time.Sleep, which rounds up to a millisecond and so would send every tenth update with the next.
+func sleepUntil(due time.Time) {
+	for left := time.Until(due); left > 0; left = time.Until(due) {
+		_, _ = unix.Select(0, nil, nil, nil, new(unix.NsecToTimeval(left.Nanoseconds()))) // a signal only ends it early
+	}
 }
 
 // publishPass publishes the next version of the keys. The client waits while 4,000 updates are unconfirmed.

@@ -121,8 +121,10 @@ func isEncapsulation(b []byte) bool {
 // firstValues appends the first value of each header to an empty list, sorted by name as in a context. It reports whether any
 // header has more.
 func firstValues(fields []field, block []byte) (_ []field, repeats bool) {
-	for name, value := range headersOf(block) {
-		fields = append(fields, field{name, value})
+	for line := range strings.Lines(linesOf(block)) { // ranging over headersOf would move the list to the heap
+		if name, value, ok := splitHeader(line); ok {
+			fields = append(fields, field{name, value})
+		}
 	}
 
 	slices.SortStableFunc(fields, byName)
@@ -140,10 +142,13 @@ func fieldValue(fields []field, name string) string {
 	return ""
 }
 
-// headersOf yields the names and values of a header block. It replaces invalid UTF-8, which Ice does not allow.
-func headersOf(block []byte) iter.Seq2[string, string] {
+// headersOf yields the names and values of a header block.
+func headersOf(block []byte) iter.Seq2[string, string] { return headerLines(linesOf(block)) }
+
+// linesOf returns the lines of a header block that have headers. It replaces invalid UTF-8, which Ice does not allow.
+func linesOf(block []byte) string {
 	_, lines, _ := bytes.Cut(block, []byte("\n")) // skip the version and status line
-	return headerLines(strings.ToValidUTF8(string(lines), "\uFFFD"))
+	return strings.ToValidUTF8(string(lines), "\uFFFD")
 }
 
 func headerLines(lines string) iter.Seq2[string, string] {
