@@ -277,7 +277,7 @@ func (r *pageShell) runLines(lines string) {
 			r.kill(line, kills.FindStringSubmatch(line)[1])
 		case startsDev.MatchString(line):
 			r.startDev(line)
-		case longRunning.MatchString(line):
+		case longRunning.MatchString(line) && !strings.Contains(line, " --current"):
 			r.start(&backgroundCommand{line: line})
 		case line != "":
 			r.run(line)

@@ -148,6 +148,9 @@ floe start --id east --bind 10.1.0.1 --data east
 			"floe send --mtype 1000 --to 10.0.1.1:4560 hello":            "floe recv --listen 10.0.2.1:38000 --reply ok",
 			"floe salvage floe-data/spool/set-aside-20261130-114012.000": "mkdir -p floe-data/spool/set-aside-20261130-114012.000",
 			"floe token renew ci":                                        "floe token add ci",
+			"floe policy set 'orders.>' --durable --keep":                "echo 'interface Plant { void setPoint(string name); }' > Plant.ice\nfloe slice load Plant.ice",
+			"floe slice load Weather.ice":                                "floe policy remove plant.points\nfloe slice remove --yes",
+			"floe sub A B":                                               "floe create plant.points\nfloe policy set plant.points --latest\nfloe pub plant.points --context floe.key=door open",
 			"floe transfer n2":                                           makeN1Leader,
 			"floe unsubscribe A category/name":                           "icepeer admin --manager 'IceStorm/TopicManager:tcp -h 127.0.0.1 -p 10000' subscribe A 'category/name:tcp -h 127.0.0.1 -p 9' retryCount=-1",
 			"floe token add root":                                        "stop floe sub", // the subscriber has no token

@@ -9,7 +9,8 @@ import (
 	"floe/scripts/peers"
 )
 
-var idAndTime = regexp.MustCompile(`floe\.id=[\w-]{33}|floe\.time=\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z|(?m)^ +`)
+// idAndTime matches what differs between runs, and the indentation of a step.
+var idAndTime = regexp.MustCompile(`floe\.id(=|":")[\w-]{33}|\d{4}-\d\d-\d\dT[\d:.]+Z|(?m)^ +`)
 
 // Package e2e/web runs the page's dashboard, because it has the browser.
 func TestLatestPageGivesTheOutputThatItShows(t *testing.T) {
@@ -50,7 +51,7 @@ func TestLatestPageGivesTheOutputThatItShows(t *testing.T) {
 			}
 		}
 	}
-	if compared < 5 {
+	if compared < 6 {
 		t.Errorf("compared %d outputs, want those of all steps", compared)
 	}
 }
