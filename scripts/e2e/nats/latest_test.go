@@ -50,7 +50,7 @@ func TestValuesSurviveRestartsAndReachLateSubscribersOfEachKind(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.Kill()
 	}
-	first.Start()
+	first.Start("--join", c.Peers())
 	first.WaitStatus("that withholds its values", func(s api.Status) bool { return strings.Contains(fmt.Sprint(s.Problems), "withheld") })
 	if o := first.Floe("sub", "state", "--current", "--timeout", "2s"); o.Exit == 0 {
 		t.Errorf("a lone node gives out its values: %v", o)
