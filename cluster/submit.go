@@ -20,7 +20,7 @@ func (n *Node) checkProposable(op fsm.Op) error {
 	if err := n.Impaired(); err != nil && (!changesGraphOnly(op) || n.health.ReplicaFault() != nil) {
 		return err
 	}
-	if op.Kind() == fsm.KindRaiseVersion {
+	if op.Kind() == fsm.KindRaiseVersion || op.Kind() == fsm.KindSetMember { // the leader raises the version by the members' records
 		return nil
 	}
 	return n.checkRaised()

@@ -142,6 +142,15 @@ func TestOldStateIsNotServedUntilALeaderHasRaisedIt(t *testing.T) {
 	})
 }
 
+// A leader of the last release raises the version only once the record of each voter allows that.
+func TestFollowerWithAnOldStateCanAnnounceItself(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		follower := idleAt(t, fsm.OldestServed-1).Follower()
+		record, _ := follower.Replica().Member(follower.Name)
+		mustPropose(t, follower, fsm.SetMember{Member: record})
+	})
+}
+
 func TestFollowerNamesTheVoterThatHoldsAnOldStateBack(t *testing.T) {
 	for name, row := range map[string]struct {
 		leader, other uint32
