@@ -94,11 +94,16 @@ func (s *Spool) appendChange(c Change) error {
 	return errors.Join(err, f.Close())
 }
 
-// compact replaces the file with one that has a single change.
+// compact replaces the file with one that has a single change. At a clean stop it uses format 2 if it can, so that the
+// backlogs survive a downgrade.
 func (s *Spool) compact() error {
 	j := &s.journal
 	if j.state.Clean {
 		j.state.closeRanges()
+		if text := j.state.asSnapshot(); text != nil {
+			j.limit = 0
+			return s.replace(text)
+		}
 	}
 	ends := map[uint64]End{}
 	for r := range j.state.ranges() {

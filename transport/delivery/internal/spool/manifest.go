@@ -57,6 +57,8 @@ type Range struct {
 	Open bool `json:",omitempty"`
 	// Skip is the distance from From to the first event. It lets events be removed without reading them.
 	Skip int64 `json:",omitempty"`
+	// Bytes is the size of the events. Only format 2 needs it.
+	Bytes int `json:",omitempty"`
 	// At is the arrival time of the first event, or a little earlier.
 	At int64
 }

@@ -21,9 +21,6 @@ const (
 1bfb929f:{"Backlogs":{"1":{"Owner":{"Serial":3},"Parts":[{"Main":{"Log":1,"From":{"Offset":0,"Events":0},"Open":true,"Skip":1,"At":7}}]}},"Ends":{"1":{"To":{"Offset":30,"Events":1}}}}
 b3439d54:{"Ends":{"1":{"To":{"Offset":60,"Events":2}}}}
 `
-	goldenCleanFormat3 = `floe spool 3 00000000000000d9 00000000000000d9
-3907ef4a:{"Clean":true,"Backlogs":{"1":{"Owner":{"Serial":3},"Parts":[{"Main":{"Log":1,"From":{"Offset":0,"Events":0},"To":{"Offset":60,"Events":2},"Skip":1,"At":7}}]}}}
-`
 	firstFile  = "0000000000000001.events"
 	secondFile = "0000000000000001-000000000000001e-0000000000000001.events"
 )
@@ -68,7 +65,7 @@ func TestWrittenFilesMatchTheGoldenFormat(t *testing.T) {
 	}{
 		{Change{Backlogs: map[uint64]*Backlog{1: backlog}, Ends: map[uint64]End{1: {To: after(1)}}}, ""},
 		{Change{Ends: map[uint64]End{1: {To: after(2)}}}, goldenFormat3},
-		{Change{Clean: true}, goldenCleanFormat3},
+		{Change{Clean: true}, goldenFormat2},
 	} {
 		if err := s.Commit(step.change); err != nil {
 			t.Fatal(err)
@@ -84,9 +81,7 @@ func TestWrittenFilesMatchTheGoldenFormat(t *testing.T) {
 
 func TestLoadReadsEveryFormat(t *testing.T) {
 	data, _ := hex.DecodeString(goldenRecord)
-	for manifest, file := range map[string]string{
-		goldenFormat1: firstFile, goldenFormat2: secondFile, goldenFormat3: secondFile, goldenCleanFormat3: secondFile,
-	} {
+	for manifest, file := range map[string]string{goldenFormat1: firstFile, goldenFormat2: secondFile, goldenFormat3: secondFile} {
 		dir := t.TempDir()
 		for name, content := range map[string][]byte{manifestName: []byte(manifest), file: data, "0000000000000009.events": data} {
 			if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
