@@ -3,6 +3,7 @@ package http
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -51,7 +52,11 @@ func (s *eventService) readValues(r *http.Request, q query) (latest.Page, error)
 	if err := s.replica.checkTopic(ctx, topic); err != nil {
 		return latest.Page{}, err
 	}
-	return s.values.Page(ctx, s.replica.View().Graph.ID(topic), selected)
+	page, err := s.values.Page(ctx, s.replica.View().Graph.ID(topic), selected)
+	if errors.Is(err, latest.ErrNoPolicy) {
+		err = fmt.Errorf("%q: %w", topic, err)
+	}
+	return page, err
 }
 
 func writeValues(w eventargs.Writer, topic string, page latest.Page, writeEvent func(eventargs.Writer, api.Event) error) error {

@@ -2,6 +2,7 @@ package slice
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -95,7 +96,59 @@ func (s *Definitions) hasKey(name string) bool {
 	return false
 }
 
-// CheckKeys refuses a change that gives a policy a key which no operation has, or takes the last such operation from it. The state
+// regroupedBy returns the first operation that has a key of that name only here or only in next, or "".
+func (s *Definitions) regroupedBy(next *Definitions, name string) string {
+	for _, operation := range slices.Sorted(maps.Keys(s.operations)) {
+		was, errBefore := s.find(operation, false)
+		is, errAfter := next.find(operation, false)
+		if errBefore != nil || errAfter != nil { // its events are refused
+			continue
+		}
+
+		hadKey, _ := was.keyMembers(name)
+		hasKey, _ := is.keyMembers(name)
+		if (hadKey == nil) != (hasKey == nil) {
+			return operation
+		}
+	}
+	return ""
+}
+
+// checkRegrouping refuses new definitions in which an operation of a topic with values gains or loses the key. Its later events
+// would no longer replace its earlier ones.
+func checkRegrouping(before, after *fsm.View, next *Selection) error {
+	former, _ := Compile(before.Slice)
+	if former == nil || next == nil {
+		return nil
+	}
+
+	type comparison struct {
+		was, is *Definitions
+		key     string
+	}
+	compared := map[comparison]bool{}
+	for t := range after.Graph.All() {
+		p := after.PolicyOf(t.Name)
+		if p.Key == "" || after.LatestSince(t.Name) != before.LatestSince(t.Name) {
+			continue
+		}
+		c := comparison{former.For(t.Name, ""), next.For(t.Name, ""), p.Key}
+		if compared[c] {
+			continue
+		}
+
+		compared[c] = true
+		if operation := c.was.regroupedBy(c.is, c.key); operation != "" {
+			return &fsm.Refusal{Kind: fsm.ErrPolicy, Name: t.Name, Detail: fmt.Sprintf(
+				"the topic has --key %s, which the operation %s would gain or lose, so its new values would not replace the former ones; "+
+					"keep the names of its parameters, exclude it with --interface TOPIC=NAME, or first change the policy, which clears the values",
+				p.Key, operation)}
+		}
+	}
+	return nil
+}
+
+// CheckKeys refuses a change that gives a policy a key which no operation has, or changes which operations have it. The state
 // machine does not parse Slice, so the node that receives the change checks this.
 func CheckKeys(before, after *fsm.View) error {
 	var keyed []fsm.Policy
@@ -123,5 +176,9 @@ func CheckKeys(before, after *fsm.View) error {
 		return &fsm.Refusal{Kind: fsm.ErrPolicy, Name: p.Pattern, Detail: fmt.Sprintf(
 			"--key %[1]s needs an operation in the Slice definitions whose %[1]s is a string, an integer or an enumerator; %s", p.Key, remedy)}
 	}
-	return nil
+
+	if after.Slice == before.Slice || len(before.LatestPeriods) == 0 {
+		return nil
+	}
+	return checkRegrouping(before, after, selection)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
 )
 
 const keyedSlice = `
@@ -84,6 +85,44 @@ func TestKeyOfAPolicyMustStayInTheDefinitions(t *testing.T) {
 	} {
 		err := CheckKeys(c.before, c.after)
 		if errors.Is(err, fsm.ErrPolicy) != (c.remedy != "") || err != nil && !strings.Contains(err.Error(), c.remedy) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestOperationOfATopicWithValuesMustNotGainOrLoseTheKey(t *testing.T) {
+	definitions := func(point, mode string, choices ...string) fsm.Op {
+		text := "interface Plant { void set(" + point + "); void raise(string name); } interface Robot { void mode(" + mode + "); }"
+		return fsm.SetSlice{Files: mustPrepare(t, text).Files, Interfaces: choices}
+	}
+	policy := func(key string) fsm.Op {
+		return fsm.SetPolicy{Policy: fsm.Policy{Pattern: "*", Latest: true, Key: key}}
+	}
+	c := fakecluster.New(fsm.New(fsm.Config{}))
+	for _, op := range []fsm.Op{fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion}, fsm.CreateTopic{Name: "a"},
+		definitions("string name", "string state"), policy("name")} {
+		if _, err := c.Commit(op); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for name, row := range map[string]struct {
+		change    fsm.Op
+		operation string
+	}{
+		"a renamed key":             {definitions("string point", "string state"), "set"},
+		"a key of another type":     {definitions("double name", "string state"), "set"},
+		"a new key":                 {definitions("string name", "string name"), "mode"},
+		"a further parameter":       {definitions("int unit, string name", "string mode"), ""},
+		"another topic's operation": {definitions("string name", "string name", "a=Plant"), ""},
+		"with a new policy":         {fsm.Batch{Ops: []fsm.Op{definitions("string point", "string state"), policy("point")}}, ""},
+	} {
+		after, _, err := c.View().Simulate(row.change)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		err = CheckKeys(c.View(), after)
+		if (err != nil) != (row.operation != "") || err != nil && !strings.Contains(err.Error(), "operation "+row.operation+" would gain or lose") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

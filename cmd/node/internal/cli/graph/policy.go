@@ -65,7 +65,7 @@ the same --key, and changing it clears the values.`,
 				f.Var(never, "retry", "with --durable, repeat an event that a subscriber fails on for this long, then set it aside")
 				f.Bool("receipts", false, "with --durable, answer each NATS request once its event is on disk")
 				f.Bool("latest", false, "hold the last event of each operation and floe.key for new subscribers")
-				f.Var(flagvalue.Text(""), "key", "with --latest, take a missing floe.key from the parameter `NAME`")
+				f.String("key", "", "with --latest, take a missing floe.key from the parameter `NAME`")
 				unlimited := flagvalue.Duration(0)
 				unlimited.Text = ""
 				f.Var(unlimited, "max-age", "drop events that have waited for longer than this")
