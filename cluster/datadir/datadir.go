@@ -59,7 +59,7 @@ var table = []row{
 	{"pending-apps", ofCluster},       // RMR registrations that are not committed yet
 	{"durable-spool", ofSpool},        // which spool has durable events
 	{"values", ofCluster},             // the latest values
-	{"latest-values", ofCluster},      // the same, from a stop of v0.16.0 until the next start
+	{"latest-values", ofCluster},      // the same from a stop of v0.16.0, or the mark that it has not run since
 	{"losses.json", ofCluster},        // the lost events that the status lists
 	{"token-request.json", ofCluster}, // a request for a token from the node's machine
 	{"missed-withdrawal", ofCluster},  // a withdrawal of access that the node has not applied
@@ -70,7 +70,7 @@ var table = []row{
 	{Identity, ofCluster},             // last, so that an interrupted restore keeps the node's id
 
 	{"restoring", ofNode},           // the state of a backup, during a restore
-	{"values-damaged-*", ofNode},    // latest values that a start could not read
+	{"values-damaged-*", ofNode},    // latest values that a start could not use
 	{"skipped-*", ofNode},           // the data of a skipped log entry
 	{"revoked-certificate", ofNode}, // the revocation of the node's certificate
 	{"spool-dirs", ofNode},          // the spools outside this directory

@@ -2,6 +2,7 @@ package latest
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -22,9 +23,12 @@ const (
 	directoryName = "values"
 	// damagedPrefix and a time name that directory once it is set aside.
 	damagedPrefix = directoryName + "-damaged-"
-	// wholeFileName is the file of v0.16.0.
+	// wholeFileName is the file of v0.16.0, which deletes it at each start. This release keeps an empty one there, and so learns
+	// that its files have missed the changes during a downgrade.
 	wholeFileName = "latest-values"
 )
+
+var errDowngraded = errors.New("v0.16.0 has run since they were written, or the file " + wholeFileName + " was deleted")
 
 // directory implements [disk]. It is the path of a data directory.
 type directory string
@@ -32,6 +36,8 @@ type directory string
 func (d directory) path(name ...string) string {
 	return filepath.Join(append([]string{string(d), directoryName}, name...)...)
 }
+
+func (d directory) wholeFile() string { return filepath.Join(string(d), wholeFileName) }
 
 func (d directory) pathOf(file uint64) string { return d.path(fmt.Sprintf("%08d", file)) }
 
@@ -47,7 +53,7 @@ func (d directory) list() (files []uint64, err error) {
 	return files, err
 }
 
-// read returns what the files have. If they cannot be read, it sets them aside, and returns no values.
+// read returns what the files have. If they cannot be used, it sets them aside, and returns no values.
 func (d directory) read() found {
 	f, err := d.readAll()
 	if err == nil {
@@ -61,8 +67,8 @@ func (d directory) read() found {
 		f.exists = true
 		where = fmt.Sprintf("they cannot be moved either (%v)", moveErr)
 	}
-	f.damage = fmt.Sprintf("the saved latest values cannot be read (%v), so this node has only those of the other nodes; %s; "+
-		"check the disk, and have the publishers send their state again if no other node had it", err, where)
+	f.damage = fmt.Sprintf("the saved latest values cannot be used (%v), so this node has only those of the other nodes; %s; "+
+		"have the publishers send their state again if no other node had it", err, where)
 	return f
 }
 
@@ -77,20 +83,27 @@ func (d directory) readAll() (found, error) {
 		f.lastFile = files[len(files)-1]
 	}
 
-	adopted, err := d.adoptWholeFile(f.lastFile + 1)
-	if err != nil {
+	whole, err := os.ReadFile(d.wholeFile())
+	isMarked := err == nil && bytes.Equal(whole, emptyWholeFile)
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return f, err
-	}
-	if adopted {
+	case err == nil && !isMarked: // other files can only be from before a downgrade
 		f.exists = true
 		f.lastFile++
 		files = []uint64{f.lastFile}
+		if err := d.adoptWholeFile(f.lastFile); err != nil {
+			return f, err
+		}
 	}
 
 	for _, file := range files {
 		content, err := os.ReadFile(d.pathOf(file))
 		if err != nil {
 			return f, err
+		}
+		if !isMarked && file == f.lastFile && !bytes.HasPrefix(content, []byte(wholeFileMagic)) {
+			return f, errDowngraded
 		}
 		if err := f.addFile(content); err != nil {
 			return f, fmt.Errorf("%s: %w", d.pathOf(file), err)
@@ -99,20 +112,23 @@ func (d directory) readAll() (found, error) {
 	return f, nil
 }
 
-// adoptWholeFile gives the file of v0.16.0, if there is one, a number. Other files can only be from before a downgrade.
-func (d directory) adoptWholeFile(file uint64) (adopted bool, err error) {
-	whole := filepath.Join(string(d), wholeFileName)
-	if _, err := os.Stat(whole); errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-
+// adoptWholeFile gives the file of v0.16.0 a number.
+func (d directory) adoptWholeFile(file uint64) error {
 	if err := d.create(); err != nil {
-		return false, err
+		return err
 	}
-	if err := helddir.Rename(whole, d.pathOf(file)); err != nil {
-		return false, err
+	if err := helddir.Rename(d.wholeFile(), d.pathOf(file)); err != nil {
+		return err
 	}
-	return true, errors.Join(atomicfile.SyncDir(d.path()), atomicfile.SyncDir(string(d)))
+	return errors.Join(atomicfile.SyncDir(d.path()), atomicfile.SyncDir(string(d)))
+}
+
+// mark puts the empty file of v0.16.0 in place.
+func (d directory) mark() error {
+	if _, err := os.Stat(d.wholeFile()); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return atomicfile.Write(d.wholeFile(), emptyWholeFile)
 }
 
 func (d directory) create() error {
@@ -130,7 +146,7 @@ func (d directory) append(file uint64, isNew bool, write func(io.Writer) error) 
 	flags := os.O_WRONLY | os.O_APPEND
 	if isNew {
 		flags |= os.O_CREATE | os.O_EXCL
-		if err := d.create(); err != nil {
+		if err := cmp.Or(d.create(), d.mark()); err != nil {
 			return err
 		}
 	}
@@ -165,5 +181,5 @@ func (d directory) removeBefore(file uint64) error {
 }
 
 func (d directory) clear() error {
-	return errors.Join(helddir.RemoveAll(d.path()), atomicfile.SyncDir(string(d)))
+	return errors.Join(helddir.RemoveAll(d.path()), helddir.RemoveAll(d.wholeFile()), atomicfile.SyncDir(string(d)))
 }

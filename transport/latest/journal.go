@@ -125,7 +125,7 @@ func (s *Store) resume(node string, f found) {
 	var reached int64
 	for _, former := range f.eras {
 		reached = max(reached, int64(former.era)+former.left)
-		s.crash.era = former.era
+		s.crash.last = former
 	}
 	if len(values) > 0 {
 		reached = max(reached, values[len(values)-1].value.stamp.wallTime())

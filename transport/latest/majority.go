@@ -19,6 +19,7 @@ func (s *Store) checkMajority() {
 	s.withholds = false
 	s.crash.noteMajority(s.clock.elapsed())
 	for _, slot := range s.changes.after(0) {
+		s.crash.noteValue(slot.value.stamp)
 		if slot.inTopic == 0 && slot.older == nil {
 			s.announceFrom(slot)
 		}

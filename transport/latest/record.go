@@ -23,7 +23,13 @@ const (
 	wholeFileMagic = magicPrefix + "1"
 )
 
-var errFile = errors.New("it is damaged, or from a newer release")
+var errFile = errors.New("it is damaged, or from a newer release; check the disk")
+
+// emptyWholeFile is a file of v0.16.0 without a cluster, an era and values.
+var emptyWholeFile = func() []byte {
+	b := proto.AppendInt64(proto.AppendString([]byte(wholeFileMagic), ""), 0)
+	return binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
+}()
 
 // savedValue is a slot as it is saved.
 type savedValue struct {

@@ -313,8 +313,45 @@ func TestFileOfTheLastReleaseReplacesThoseFromBeforeADowngrade(t *testing.T) {
 			n1.wantFinding("", "")
 			n1.stop()
 		}
-		if _, err := os.Stat(whole); err == nil {
-			n.t.Error("the old release would read its file again")
+		mark, _ := os.ReadFile(whole)
+		if f := newSaved(); f.addWholeFile(mark) != nil || len(f.values()) > 0 {
+			n.t.Errorf("the old release would read %q, want an intact file without values", mark)
 		}
+	})
+}
+
+func TestFilesFromBeforeADowngradeAndACrashAreSetAside(t *testing.T) {
+	testAlone(t, func(n *network) {
+		n1 := n.start("n1")
+		n1.put("a", "k.go=outdated")
+		n1.stop()
+		if err := os.Remove(directory(n.dirs["n1"]).wholeFile()); err != nil { // as v0.16.0 does at its start
+			n.t.Fatal(err)
+		}
+
+		n1 = n.start("n1")
+		n1.wantValues("a", "")
+		n1.wantFinding(finding.Node, "v0.16.0 has run since")
+		n1.put("a", "l.go=1")
+		n1.stop()
+		n.start("n1").wantValues("a", "l.go=1")
+	})
+}
+
+func TestCrashIsNotReportedIfTheValuesShowThatANodeHasOutlivedIt(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n1, n2 := n.start("n1"), n.start("n2")
+		n1.put("a", "k.go=1")
+		time.Sleep(time.Second)
+		n2.kill()
+		time.Sleep(2 * stableAfter)
+		n1.put("a", "k.go=2")
+		n1.stop()
+
+		n1, n2 = n.start("n1"), n.start("n2")
+		time.Sleep(time.Second)
+		n2.wantValues("a", "k.go=2")
+		n1.wantFinding("", "")
+		n2.wantFinding("", "")
 	})
 }

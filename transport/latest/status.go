@@ -90,7 +90,8 @@ func (s *Store) Findings() finding.List {
 	}
 	if s.crash.isShown(now) {
 		found.Add(finding.EventsLost, "no node has outlived a crash, so the latest values of the last second before it may be lost, "+
-			"and subscribers then get the former ones; have the publishers send their state again")
+			"like those that only an absent or damaged node has saved, and subscribers then get the former ones; "+
+			"start all nodes, and have the publishers send their state again")
 	}
 	if err := s.journal.failure; err != nil {
 		found.Add(finding.Node, fmt.Sprintf("the latest values cannot be saved, so this node's copy ends with its process: %v; "+
@@ -130,14 +131,20 @@ func (s *Store) refusalFindings() (found finding.List) {
 type crash struct {
 	// happened is set if that process did not stop cleanly, until it turns out that another node has outlived it.
 	happened bool
-	era      era // in which it ended; 0 if unknown
+	last     stay // the era in which it ended, and the time of its last record; zero if unknown
 	// since is when the node has heard a majority, and isCertain is set from then on.
 	since     time.Duration
 	isCertain bool
 }
 
 // noteEra follows the entry into an era. Only a node that has run throughout can still have that of the crash.
-func (c *crash) noteEra(entered era) { c.happened = c.happened && entered != c.era }
+func (c *crash) noteEra(entered era) { c.happened = c.happened && entered != c.last.era }
+
+// noteValue follows a value that the node holds. One from well after the last record was saved by another node, which then reports a
+// crash of its own.
+func (c *crash) noteValue(at stamp) {
+	c.happened = c.happened && (at.era != c.last.era || at.time <= c.last.left+int64(stableAfter))
+}
 
 func (c *crash) noteMajority(now time.Duration) {
 	c.since = now

@@ -126,7 +126,7 @@ var reportingPeriods = map[string]time.Duration{
 	"returned with an empty":                 lossShown,
 	"and keeps its former value":             lossShown,
 	"no node has outlived a crash":           lossShown,
-	"the saved latest values cannot be read": lossShown,
+	"the saved latest values cannot be used": lossShown,
 	"are set aside in":                       365 * 24 * time.Hour, // until an operator deletes the files
 	"publish was refused":                    time.Minute,
 	"publishes were refused":                 time.Minute,
