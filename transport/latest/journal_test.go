@@ -80,6 +80,39 @@ func TestFilesStayWithinAMultipleOfTheValuesAndAreCompleteAfterEachWrite(t *test
 	}
 }
 
+func TestEachNewFileGetsTheValuesThatNeverChange(t *testing.T) {
+	c, d := newCluster(t, "c", "a"), new(memoryDisk)
+	s, padding := startSaving(t, c.View, d), strings.Repeat("x", minFileBytes/2)
+	s.put("a", "quiet.go=1")
+	for range 20 {
+		s.put("a", "busy.go="+padding)
+		s.saveTo(d)
+	}
+
+	if s.journal.file < 4 || len(d.files) > 2 {
+		t.Errorf("the newest of %d files has the number %d", len(d.files), s.journal.file)
+	}
+	if got := startSaving(t, c.View, d).Values(s.id("a")); len(got) != 2 || textOf(got[0]) != "quiet.go=1" {
+		t.Errorf("the files have %.50q", textsOf(got))
+	}
+}
+
+func TestFilesOfAnotherClusterGiveNoValueToThisOne(t *testing.T) {
+	d := new(memoryDisk)
+	former := startSaving(t, newCluster(t, "former", "a").View, d)
+	former.put("a", "k.go=former")
+	former.saveTo(d)
+	formerFile := d.files[1]
+
+	c := newCluster(t, "c", "a")
+	s := startSaving(t, c.View, d)
+	s.wantFinding("", "")
+	s.put("a", "l.go=1")
+	s.saveTo(d)
+	d.files[1] = formerFile // a crash has prevented its removal
+	startSaving(t, c.View, d).wantValues("a", "l.go=1")
+}
+
 func TestStartCopiesItsValuesInParts(t *testing.T) {
 	c, d := newCluster(t, "c", "a"), new(memoryDisk)
 	s := startSaving(t, c.View, d)
@@ -192,6 +225,24 @@ func TestRestoredValueDoesNotTakeALinkedSiteBack(t *testing.T) {
 	}
 }
 
+// The source has lost its disk, and its wall clock has gone back.
+func TestNewValueOfALinkWinsWhateverTheNumberOfItsEra(t *testing.T) {
+	c := newCluster(t, "near", "a")
+	far := newTestStore(t, newCluster(t, "far", "a").View, new(time.Duration), 7)
+	forward := func(era int, events ...string) {
+		near := newTestStore(t, c.View, new(time.Duration), era)
+		near.put("a", events...)
+		for _, v := range near.seen {
+			_, _ = far.Put(far.target("a"), Value{Tail: v.Tail, Linked: true}, nil)
+		}
+	}
+
+	forward(int(time.Hour), "k.mode=old", "l.mode=old", "m.go=old")
+	far.put("a", "l.mode=own")
+	forward(1, "k.mode=new", "l.mode=new", "m.stop=new")
+	far.wantPage("a", "k.mode=new l.mode=new m.go=old m.stop=new")
+}
+
 func TestFileOfEachFormatOpensWhole(t *testing.T) {
 	c := newCluster(t, "c", "a", "b")
 	if *update {
@@ -247,6 +298,12 @@ func TestDamageIsAnErrorUnlessACrashCanHaveCausedIt(t *testing.T) {
 		}
 	}
 
+	if f := newSaved(); f.addFile(content) != nil || f.addFile(content[:10]) != nil || f.isFinal {
+		t.Error("a torn first record of the next start passes for a clean stop")
+	}
+	if f := newSaved(); f.addFile(append(slices.Clone(content), content[:lastRecord]...)) != nil || textOf(f.values()[2].value) != "k.stop=2" {
+		t.Error("a record counts at another offset than its own")
+	}
 	if newSaved().addFile([]byte(magicPrefix+"3")) == nil {
 		t.Error("a later format passes for a torn record")
 	}

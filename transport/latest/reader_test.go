@@ -125,3 +125,16 @@ func TestPagingReachesLargeValuesAndKeysThatAreNotText(t *testing.T) {
 		}
 	}
 }
+
+func TestReaderBeginsAgainInANewPeriod(t *testing.T) {
+	c, s := startStore(t)
+	s.put("a", "k.go=1", "k.go=2")
+	r := new(Reader)
+	former, _ := s.Holding(s.id("a"))
+	s.wantRead(r, former, everything, "k.go=2", true)
+
+	commit(t, c, fsm.DropPolicy{Pattern: ">"}, setLatest("a"))
+	s.put("a", "k.go=3")
+	present, _ := s.Holding(s.id("a"))
+	s.wantRead(r, present, everything, "k.go=3", true)
+}

@@ -164,6 +164,28 @@ func TestNodeCountsTowardsAMajorityOnlyOnceItsFilesAreLoaded(t *testing.T) {
 	n1.wantValues("a", "k.go=saved")
 }
 
+func TestNonVoterDoesNotCountTowardsAMajorityAndTheCrashIsReportedFromThen(t *testing.T) {
+	testNetwork(t, func(n *network) {
+		n.members = append(n.members, fsm.Server{ID: "n3"})
+		n1, n2, n3 := n.start("n1"), n.start("n2"), n.start("n3")
+		n1.put("a", "k.go=1")
+		time.Sleep(time.Second)
+		for _, node := range []*runningNode{n1, n2, n3} {
+			node.kill()
+		}
+
+		n1, n3 = n.start("n1"), n.start("n3")
+		time.Sleep(2 * refusalShown)
+		n1.wantValues("a", "")
+		n3.wantValues("a", "")
+
+		n.start("n2")
+		time.Sleep(time.Minute)
+		n3.wantValues("a", "k.go=1")
+		n1.wantFinding(finding.EventsLost, "crash")
+	})
+}
+
 func TestFilesWaitForAViewThatIsAsRecentOrCurrent(t *testing.T) {
 	for name, c := range map[string]struct {
 		catchUp func(*network)

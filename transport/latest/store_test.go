@@ -213,6 +213,7 @@ func TestFullMemoryHasAReserveForHeldKeysAndSmallTopics(t *testing.T) {
 	s.wantFinding("", "")
 	s.put("b", "k.go=", "k.go="+large)
 	s.wantFinding(finding.Advice, `largest topic is now "a"`)
+	s.put("b", "new.go=")
 	wantRefusal("a", "4.go=")
 	wantRefusal("b", "l.go="+large)
 
@@ -220,15 +221,16 @@ func TestFullMemoryHasAReserveForHeldKeysAndSmallTopics(t *testing.T) {
 	wantRefusal("a", "3.go="+large+large)
 	s.config.Limit = 1
 	wantRefusal("b", "l.go=")
+	s.Copy(s.target("b"), *valueOf(s.Values(s.id("a")), "3.go"), nil)
 
 	problems := strings.Join(s.Findings().Problems(), "\n")
-	for _, want := range []string{`topic "b" has refused`, `largest topic is now "a"`, "--queue-memory", "4 such refusals"} {
+	for _, want := range []string{`topic "b" has refused`, `largest topic is now "a"`, "--queue-memory", "5 such refusals"} {
 		if !strings.Contains(problems, want) {
 			t.Errorf("the status lacks %q: %s", want, problems)
 		}
 	}
 	*s.now += refusalShown
-	if found, stats := s.Findings(), s.Stats(); len(found.Problems()) != 0 || stats.Refused[Full] != 4 {
+	if found, stats := s.Findings(), s.Stats(); len(found.Problems()) != 0 || stats.Refused[Full] != 5 {
 		t.Errorf("later: %v, %+v", found, stats)
 	}
 }
