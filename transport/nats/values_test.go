@@ -109,6 +109,56 @@ func TestWiderGrantBringsTheValuesThatWereWithheld(t *testing.T) {
 	})
 }
 
+func TestRestoredGrantBringsOnlyTheValuesOfTheTopicsThatItAdds(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := holdingValues(t)
+		n.connect("").talk("PUB state.a 1|1|PUB state.b 1|2|PING|", "PONG|")
+		c := n.native.Connect("c", idleWriter{})
+		defer c.Close()
+		wantAfterGrant := func(pattern string, want ...string) {
+			t.Helper()
+			table, err := access.NewTable([]access.Grant{{Who: "token:app", Subscribe: []string{pattern}}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.Limit(table.Of("token:app"))
+
+			var got []string
+			for _, d := range c.Take(nil, c.Mark()) {
+				got = append(got, string(d.Subject))
+			}
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
+				t.Errorf("with a grant for %s, it takes %q, want %q", pattern, got, want)
+			}
+		}
+
+		if err := c.Subscribe("1", "state.*", ""); err != nil {
+			t.Fatal(err)
+		}
+		wantAfterGrant("state.*", "state.a", "state.b")
+		wantAfterGrant("state.a")
+		wantAfterGrant("state.*", "state.b")
+	})
+}
+
+func TestChangesShareATurnThatHasNotBegun(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := holdingValues(t)
+		c := n.native.Connect("c", idleWriter{})
+		defer c.Close()
+		if err := c.Subscribe("1", "state.a", ""); err != nil {
+			t.Fatal(err)
+		}
+
+		before := c.Mark()
+		n.connect("").talk(strings.Repeat("PUB state.a 1|1|", 100)+"PING|", "PONG|")
+		if got := c.Mark() - before; got != 1 {
+			t.Errorf("the queue has grown by %d positions, want 1", got)
+		}
+	})
+}
+
 func TestNarrowerGrantWithholdsAValueThatWasDue(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n := holdingValues(t)
