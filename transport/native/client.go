@@ -136,22 +136,26 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, as packing, now int
 func (c *Client) Take(dst []Delivery, mark uint64) []Delivery {
 	c.releaseValues()
 	dst, due := c.takeMessages(dst, mark)
+	q := c.queue
 	if due == nil || len(dst) > 0 {
+		if q.hasMoreValues.Load() {
+			q.hasMoreValues.Store(false)
+		}
 		return dst
 	}
 
-	q := c.queue
 	q.reading.Lock()
 	defer q.reading.Unlock()
-	for size := 0; due != nil && size < batchBytes && len(dst) < bundleEvents; {
+	for left := q.valueBytes(); due != nil && left > 0 && len(dst) < bundleEvents; {
 		var taken int
-		dst, taken = c.takeTurn(dst, due, batchBytes-size)
-		size += taken
+		dst, taken = c.takeTurn(dst, due, left)
+		left -= taken
 
 		q.mu.Lock()
 		due = q.turnBefore(mark)
 		q.mu.Unlock()
 	}
+	q.hasMoreValues.Store(due != nil)
 	if len(dst) == 0 {
 		c.writer.Wake() // the turns had no values, and an empty result must not stop the writer
 	}

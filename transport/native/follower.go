@@ -92,7 +92,9 @@ func (f *Follower) Next(ctx context.Context) (Line, error) {
 		if r := f.nextEvent(); r != nil {
 			return Line{Event: r}, nil
 		}
+		done := q.yieldToPublishers()
 		f.taken = f.client.Take(f.taken[:0], math.MaxUint64)
+		done()
 		if line := q.takeLosses(); line != (Line{}) {
 			return line, nil
 		}

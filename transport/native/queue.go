@@ -47,6 +47,8 @@ type queue struct {
 	longTurns *sync.Mutex // of the node; see yieldToPublishers
 	// reading is held while the reader takes values from the store. It precedes mu, which publishers need meanwhile.
 	reading sync.Mutex
+	// hasMoreValues is set if the last take has left values that were due.
+	hasMoreValues atomic.Bool
 
 	mu       sync.Mutex
 	events   *delivery.Queue
@@ -336,14 +338,15 @@ func (q *queue) take(limit int) batch {
 
 // takeValues takes the next values of the turn that is due.
 func (q *queue) takeValues(due *place, limit int) batch {
+	defer q.yieldToPublishers()()
 	q.reading.Lock()
 	defer q.reading.Unlock()
-	defer q.yieldToPublishers(due)()
 
 	b := batch{areValues: true}
-	for _, v := range q.readTurn(nil, due, latest.Batch{Values: limit, Bytes: batchBytes}) {
+	for _, v := range q.readTurn(nil, due, latest.Batch{Values: limit, Bytes: q.valueBytes()}) {
 		b.items = append(b.items, item{due.topic.ID(), delivery.EventOf(v)})
 	}
+	q.hasMoreValues.Store(due.continues)
 	return b
 }
 

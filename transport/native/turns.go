@@ -108,16 +108,32 @@ func (q *queue) countValues(of latest.Topic, count int) {
 	q.totals.delivered.Add(uint64(count))
 }
 
-// yieldToPublishers admits one reader at a time to the further parts of a long turn, until it calls done. Hundreds of new subscribers
-// would otherwise all be runnable, and a publisher would wait behind their time slices.
-func (q *queue) yieldToPublishers(p *place) (done func()) {
-	if !p.continues {
+// valueBytes returns the size of the next take of values. The first of a series is small, because it yields to no publisher.
+func (q *queue) valueBytes() int {
+	if q.hasMoreValues.Load() {
+		return batchBytes
+	}
+	return batchBytes / 8
+}
+
+// yieldToPublishers admits one reader at a time to the further takes of many values, until it calls done. Hundreds of new
+// subscribers would otherwise all be runnable, and a publisher would wait behind their time slices. The caller must hold no lock,
+// because the wait lasts for a take of each of them.
+func (q *queue) yieldToPublishers() (done func()) {
+	if !q.hasMoreValues.Load() {
 		return func() {}
 	}
 
 	q.longTurns.Lock()
 	return q.longTurns.Unlock
 }
+
+// YieldToPublishers must precede each [Client.Take], and done must follow it. It waits for the other clients if
+// [Client.HasMoreValues], so the caller must hold no lock.
+func (c *Client) YieldToPublishers() (done func()) { return c.queue.yieldToPublishers() }
+
+// HasMoreValues reports whether the last take has left latest values that were due.
+func (c *Client) HasMoreValues() bool { return c.queue.hasMoreValues.Load() }
 
 // fixTurns gives each turn the values that it has now, and returns their number. q.reading and q.mu must be held.
 func (q *queue) fixTurns() (count uint64) {

@@ -172,7 +172,6 @@ func (c *Client) takeTurn(dst []Delivery, p *place, maxBytes int) (_ []Delivery,
 		limit.Values = 0
 	}
 
-	defer q.yieldToPublishers(p)()
 	values := q.readTurn(out.values[:0], p, limit)
 	for _, v := range values {
 		out.data = appendValueMessage(out.data, v)

@@ -160,7 +160,7 @@ func (o *output) Flush() {
 		return
 	}
 	var rest net.Buffers
-	for i := 0; o.direct != nil && len(rest) == 0 && i < directWrites && !o.converts.Load(); i++ {
+	for i := 0; o.direct != nil && len(rest) == 0 && i < directWrites && !o.converts.Load() && !o.client.HasMoreValues(); i++ {
 		if rest = o.next(); rest == nil {
 			return
 		}
@@ -253,6 +253,7 @@ func (o *output) encode(e *encoder) (v net.Buffers, last bool) {
 
 // take encodes the lines that are due, and dequeues the messages that precede the next line.
 func (o *output) take(e *encoder) (last bool) {
+	defer o.client.YieldToPublishers()()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	mark := uint64(math.MaxUint64)

@@ -142,6 +142,37 @@ func TestRestoredGrantBringsOnlyTheValuesOfTheTopicsThatItAdds(t *testing.T) {
 	})
 }
 
+// A connection's writer takes under a lock, for which all of the node's subscriptions and publishers can come to wait.
+func TestTakeDoesNotWaitForTheLongTurnOfAnotherClient(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := holdingValues(t)
+		publisher, value := n.connect(withHeaders), strings.Repeat("x", 200)
+		for key := 100; key < 300; key++ {
+			publisher.talk(fmt.Sprintf("HPUB state.a 27 227|NATS/1.0|floe.key: %d||%s|PING|", key, value), "PONG|")
+		}
+
+		var clients []*native.Client
+		for range 2 {
+			c := n.native.Connect("c", idleWriter{})
+			defer c.Close()
+			if err := c.Subscribe("1", "state.a", ""); err != nil {
+				t.Fatal(err)
+			}
+			if c.HasMoreValues() || len(c.Take(nil, c.Mark())) == 0 || !c.HasMoreValues() {
+				t.Fatal("want further values after the first take")
+			}
+			clients = append(clients, c)
+		}
+
+		defer clients[0].YieldToPublishers()()
+		for c := clients[1]; c.HasMoreValues(); {
+			if len(c.Take(nil, c.Mark())) == 0 {
+				t.Fatal("a take has no values")
+			}
+		}
+	})
+}
+
 func TestChangesShareATurnThatHasNotBegun(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n := holdingValues(t)
