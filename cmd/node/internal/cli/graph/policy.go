@@ -65,7 +65,7 @@ the same --key, and changing it clears the values.`,
 				f.Var(never, "retry", "with --durable, repeat an event that a subscriber fails on for this long, then set it aside")
 				f.Bool("receipts", false, "with --durable, answer each NATS request once its event is on disk")
 				f.Bool("latest", false, "hold the last event of each operation and floe.key for new subscribers")
-				f.String("key", "", "with --latest, take a missing floe.key from the parameter `NAME`")
+				f.Var(flagvalue.Text(""), "key", "with --latest, take a missing floe.key from the parameter `NAME`")
 				unlimited := flagvalue.Duration(0)
 				unlimited.Text = ""
 				f.Var(unlimited, "max-age", "drop events that have waited for longer than this")
@@ -134,7 +134,8 @@ func runPolicySet(ctx context.Context, s *command.Session, c *command.Call) erro
 		return command.Usagef("this replaces the policy --latest of %s: add --latest to keep its values, or --latest=false", p.Pattern)
 	}
 	if old.Key != "" && p.Latest && !c.Flags.Changed("key") {
-		return command.Usagef("this replaces the policy of %s: add --key %s to keep its values, or --key=", p.Pattern, old.Key)
+		return command.Usagef("this replaces the policy of %s: add --key %s to keep its values, or first clear them with floe policy remove",
+			p.Pattern, old.Key)
 	}
 
 	var set api.Policy
