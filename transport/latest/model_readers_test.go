@@ -157,7 +157,8 @@ func (n *modelNode) deliver() {
 		if len(f.inFlight) > 0 {
 			f.arrive(m, r)
 		}
-		if f.inFlight = f.Take(1+m.random.IntN(5), frameBytes); f.inFlight != nil {
+		f.inFlight = f.Take(1+m.random.IntN(5), frameBytes)
+		if f.inFlight != nil {
 			f.era = n.store.clock.era
 			f.due = m.now + drawOne(m, []time.Duration{0, 0, 0, modelGap, time.Second})
 		}

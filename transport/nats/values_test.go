@@ -250,7 +250,8 @@ func TestCrowdGetsAllValuesDespiteTheQueueLimitsAndHoldsUpNoPublisher(t *testing
 				if last[key] == "new" {
 					t.Fatalf("%s comes again with %.3s", key, payload)
 				}
-				if last[key] = payload[:3]; last[key] == "new" {
+				last[key] = payload[:3]
+				if last[key] == "new" {
 					fresh++
 				}
 			}
